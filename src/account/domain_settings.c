@@ -7,6 +7,7 @@
 #include "account/account_state.h"
 #include "account/accounts-private.h"
 #include "account/address.h"
+#include "account/customers.h"
 #include "account/records.h"
 
 enum { NAME_BYTES = 4 * PH_ADDRESS_MAX, USERS_PER_PLAN = 100 };
@@ -54,7 +55,7 @@ bool ph_domain_setting_is_key(struct ph_bytes key)
 
 uint64_t ph_domain_settings_mark(struct ph_accounts *accounts)
 {
-    return ph_account_state_mark_of(accounts->states, PH_RULE_SETTING);
+    return ph_account_state_mark_of(accounts->states, PH_RULE_SETTING) + ph_customers_mark(accounts);
 }
 
 static void note_use(struct ph_bytes name, struct ph_bytes value, void *ctx)
@@ -97,8 +98,8 @@ uint64_t ph_domain_setting_get(struct ph_accounts *accounts, struct ph_bytes dom
     return is_set ? value : PH_DOMAIN_UNSET;
 }
 
-int ph_domain_setting_set(struct ph_accounts *accounts, struct ph_bytes domain,
-                          enum ph_domain_setting setting, uint64_t value, struct ph_error *err)
+static int store(struct ph_accounts *accounts, struct ph_bytes domain, enum ph_domain_setting setting,
+                 uint64_t value, struct ph_error *err)
 {
     char space[NAME_BYTES];
     char text[sizeof "18446744073709551615"] = "";
@@ -107,6 +108,33 @@ int ph_domain_setting_set(struct ph_accounts *accounts, struct ph_bytes domain,
     }
     return ph_account_state_set(accounts->states, PH_RULE_SETTING, state_name(domain, keys[setting], space),
                                 ph_bytes_str(text), err);
+}
+
+int ph_domain_setting_set(struct ph_accounts *accounts, struct ph_bytes domain,
+                          enum ph_domain_setting setting, uint64_t value, struct ph_error *err)
+{
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    struct ph_bytes rest = ph_customer_domains(accounts, domain, &arena);
+    do {
+        result = store(accounts, ph_bytes_next_word(&rest), setting, value, err);
+    } while (result == PH_OK && rest.len > 0);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_domain_settings_copy(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                            struct ph_error *err)
+{
+    int result = PH_OK;
+    for (unsigned setting = 0; result == PH_OK && setting < PH_DOMAIN_SETTING_COUNT; setting++) {
+        const uint64_t value = ph_domain_setting_get(accounts, from, setting);
+        if (value != ph_domain_setting_get(accounts, to, setting)) {
+            result = store(accounts, to, setting, value, err);
+        }
+    }
+    return result;
 }
 
 /* ---- Isolation ---- */
@@ -127,7 +155,8 @@ bool ph_domains_are_apart(struct ph_accounts *accounts, struct ph_bytes name, st
     const struct ph_bytes first = ph_domain_of(name);
     const struct ph_bytes second = ph_domain_of(other);
     return first.len > 0 && second.len > 0 && !ph_bytes_eq(first, second) &&
-           (ph_domain_is_isolated(accounts, first) || ph_domain_is_isolated(accounts, second));
+           (ph_domain_is_isolated(accounts, first) || ph_domain_is_isolated(accounts, second)) &&
+           !ph_domains_have_same_customer(accounts, first, second);
 }
 
 int ph_domains_check_together(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes other,
@@ -155,7 +184,18 @@ int ph_domain_count_free_places(struct ph_accounts *accounts, struct ph_bytes do
                                 struct ph_error *err)
 {
     *out_count = ph_domain_setting_get(accounts, domain, PH_DOMAIN_USER_LIMIT);
-    return *out_count == PH_DOMAIN_UNSET ? PH_OK : ph_user_list(accounts, domain, take_place, out_count, err);
+    if (*out_count == PH_DOMAIN_UNSET) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    for (struct ph_bytes rest = ph_customer_domains(accounts, domain, &arena);
+         result == PH_OK && rest.len > 0;) {
+        result = ph_user_list(accounts, ph_bytes_next_word(&rest), take_place, out_count, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
 }
 
 int ph_domain_refuse_user(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)

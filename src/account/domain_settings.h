@@ -4,6 +4,9 @@
  * (account/account_state.h), so checks answer from memory. The settings are stored like those of the mail policy, and so are backed up,
  * restored and removed with the domain's rules. The policy commands neither list nor change them.
  *
+ * The domains of a customer (account/customers.h) share their isolation and limits. Each of them stores the same values, so a domain
+ * that leaves the customer, or is restored alone, still has them.
+ *
  * Names are canonical. A NAME is an address or "@domain". Threads: any. Only the functions that take ERR block.
  */
 #ifndef PH_AUTH_DOMAIN_SETTINGS_H
@@ -27,23 +30,27 @@ struct ph_bytes ph_domain_of(struct ph_bytes name);
 /* An empty DOMAIN stands for the site. Returns PH_DOMAIN_UNSET if that very DOMAIN has no value. */
 uint64_t ph_domain_setting_get(struct ph_accounts *accounts, struct ph_bytes domain,
                                enum ph_domain_setting setting);
+/* Sets the value for all domains of DOMAIN's customer. */
 int ph_domain_setting_set(struct ph_accounts *accounts, struct ph_bytes domain,
                           enum ph_domain_setting setting, uint64_t value, struct ph_error *err) PH_MUST_USE;
+/* Gives TO, and no other domain, the settings of FROM. */
+int ph_domain_settings_copy(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                            struct ph_error *err) PH_MUST_USE;
 /* Reports whether any domain, or the site, has SETTING. For isolation, whether it is on anywhere. */
 bool ph_domain_setting_is_used(struct ph_accounts *accounts, enum ph_domain_setting setting);
 /* Reports whether KEY, of a PH_RULE_SETTING, is one of these settings. */
 bool ph_domain_setting_is_key(struct ph_bytes key);
-/* Returns a number that changes whenever a setting may have changed. */
+/* Returns a number that changes whenever a setting or a customer may have changed. */
 uint64_t ph_domain_settings_mark(struct ph_accounts *accounts);
 
 bool ph_domain_is_isolated(struct ph_accounts *accounts, struct ph_bytes domain);
-/* Reports whether two names are in different domains, of which at least one is isolated. */
+/* Reports whether two names are in domains of different customers, of which at least one is isolated. */
 bool ph_domains_are_apart(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes other);
 /* The same as PH_EDENIED. It does not look up either name, so the error says nothing about who exists. */
 int ph_domains_check_together(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes other,
                               struct ph_error *err) PH_MUST_USE;
 
-/* Counts how many more users DOMAIN may have. Without a limit it reads nothing, and the count is PH_DOMAIN_UNSET. */
+/* Counts how many more users the customer of DOMAIN may have. Without a limit it reads nothing, and the count is PH_DOMAIN_UNSET. */
 int ph_domain_count_free_places(struct ph_accounts *accounts, struct ph_bytes domain, uint64_t *out_count,
                                 struct ph_error *err) PH_MUST_USE;
 /* Returns the PH_EDENIED of a domain that has no free place. */

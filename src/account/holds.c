@@ -265,6 +265,18 @@ int ph_hold_remove(struct ph_accounts *accounts, const struct ph_legal_hold *hol
     return result == PH_OK ? release(accounts, hold, err) : result;
 }
 
+bool ph_holds_has_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes id)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const char *name =
+        ph_arena_printf(&arena, "@%s\t%s", ph_arena_strdup(&arena, domain), ph_arena_strdup(&arena, id));
+    const bool is_set = ph_account_state_get(accounts->states, PH_RULE_HOLD, ph_bytes_str(name), NULL, NULL);
+    ph_arena_fini(&arena);
+    return is_set;
+}
+
+/* A domain that is being renamed has its holds under both names. */
 int ph_holds_follow_rename(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
                            struct ph_error *err)
 {
@@ -277,7 +289,8 @@ int ph_holds_follow_rename(struct ph_accounts *accounts, struct ph_bytes from, s
     for (; result == PH_OK && hold != NULL; hold = hold->next) {
         hold->subject = ph_hold_subject(accounts, to, &arena);
         hold->origin = domain;
-        result = store(accounts, hold, true, err);
+        result =
+            ph_holds_has_domain(accounts, domain_of(to), hold->id) ? PH_OK : store(accounts, hold, true, err);
     }
     ph_arena_fini(&arena);
     return result;

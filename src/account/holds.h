@@ -33,6 +33,8 @@ struct ph_bytes ph_hold_name(struct ph_account_states *states, struct ph_bytes s
 /* Lists the holds that apply to NAME, or all holds if it is empty, from the cache and oldest first. */
 struct ph_legal_hold *ph_holds_of(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena);
 
+/* Reports whether DOMAIN has the hold ID, from the cache. */
+bool ph_holds_has_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes id);
 /* Returns false if nobody is held. Never blocks. */
 bool ph_holds_may_exist(struct ph_accounts *accounts);
 /* Finds out whether NAME is held. With PH_DB_THIS_DATACENTER it costs no statement, unless the cache is out of date. */

@@ -5,6 +5,7 @@
 #include "account/account_state.h"
 #include "account/accounts-private.h"
 #include "account/address.h"
+#include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/unclaimed.h"
 #include "base/array.h"
@@ -137,7 +138,7 @@ int ph_user_move_check(struct ph_accounts *accounts, struct ph_bytes from, struc
     ph_arena_init(&arena, 0);
     int result = ph_store_user_get(accounts->db, from, &arena, &row, err);
     result = result == PH_OK ? check_is_free(accounts, from, to, &arena, err) : result;
-    if (result == PH_OK && !ph_bytes_eq(ph_domain_of(from), ph_domain_of(to))) {
+    if (result == PH_OK && !ph_domains_have_same_customer(accounts, ph_domain_of(from), ph_domain_of(to))) {
         result = ph_domain_check_free_place(accounts, to, err);
     }
     ph_arena_fini(&arena);
@@ -305,4 +306,168 @@ int ph_user_move_finish(struct ph_accounts *accounts, struct ph_bytes from, stru
     ph_name_cache_clear(accounts->names);
     ph_arena_fini(&arena);
     return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+/* ---- The mappings of a domain ---- */
+
+#define DOMAIN_ALIAS "domainAlias:"
+
+/* Returns the mapping by which the source of ROW leads to the same name in DOMAIN. */
+static struct ph_bytes alias_to(const struct ph_mapping_row *row, struct ph_bytes domain,
+                                struct ph_arena *arena)
+{
+    return ph_bytes_eq(row->user, PH_BYTES("*"))
+               ? join(PH_BYTES(DOMAIN_ALIAS), domain, arena)
+               : join(PH_BYTES(ALIAS), ph_address_join(row->user, domain, arena), arena);
+}
+
+/* Reports whether ROW is an alias or a group of the old domain that has not moved yet. */
+static bool is_pending(const struct mapping_move *move, const struct ph_mapping_row *row,
+                       struct ph_arena *arena)
+{
+    return ph_bytes_eq(row->domain, move->from) && !ph_bytes_starts(row->mapping, PH_BYTES(FORWARD)) &&
+           !ph_bytes_eq(row->mapping, alias_to(row, move->to, arena));
+}
+
+static int find_alias(struct ph_bytes mapping, void *ctx)
+{
+    (void)ctx;
+    return ph_bytes_starts(mapping, PH_BYTES(FORWARD)) ? 0 : PH_ECONFLICT;
+}
+
+/* Gives ROW the new name of its target. A target that only a route, a catch-all or the directory knows keeps the old one. */
+static int translate_target(const struct mapping_move *move, struct ph_mapping_row *row,
+                            struct ph_arena *arena)
+{
+    const struct ph_bytes type = ph_bytes_first(row->mapping, ph_bytes_find(row->mapping, ':') + 1);
+    const struct ph_mapping_row target = row_of(ph_bytes_from(row->mapping, type.len), PH_BYTES(""));
+    int result = PH_OK;
+    if (ph_bytes_eq(row->mapping, join(PH_BYTES(DOMAIN_ALIAS), move->from, arena))) {
+        row->mapping = join(type, move->to, arena);
+    } else if (ph_bytes_eq(target.domain, move->from)) {
+        result = ph_store_mapping_get(move->db, target.user, target.domain, find_alias, NULL, move->err);
+    }
+    if (result == PH_ECONFLICT) {
+        row->mapping = join(type, ph_address_join(target.user, move->to, arena), arena);
+    }
+    return result == PH_ECONFLICT ? PH_OK : result;
+}
+
+/* An alias that leads to itself is left out. */
+static int add_moved(const struct mapping_move *move, const struct ph_mapping_row *row,
+                     struct ph_arena *arena)
+{
+    return ph_bytes_eq(row->mapping, alias_to(row, row->domain, arena))
+               ? PH_OK
+               : set_mapping(move->accounts, row, true, move->err);
+}
+
+static int copy_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
+{
+    const struct mapping_move *move = ctx;
+    if (!is_pending(move, row, arena)) {
+        return PH_OK;
+    }
+    struct ph_mapping_row moved = {row->user, move->to, row->mapping};
+    const int result = translate_target(move, &moved, arena);
+    return result == PH_OK ? add_moved(move, &moved, arena) : result;
+}
+
+static int redirect_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
+{
+    const struct mapping_move *move = ctx;
+    struct ph_mapping_row moved = *row;
+    int result = ph_bytes_eq(row->domain, move->from) ? PH_OK : translate_target(move, &moved, arena);
+    if (result != PH_OK || ph_bytes_eq(moved.mapping, row->mapping)) {
+        return result;
+    }
+    result = add_moved(move, &moved, arena);
+    return result == PH_OK ? set_mapping(move->accounts, row, false, move->err) : result;
+}
+
+static int replace_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
+{
+    const struct mapping_move *move = ctx;
+    if (!is_pending(move, row, arena)) {
+        return PH_OK;
+    }
+    const struct ph_mapping_row alias = {row->user, row->domain, alias_to(row, move->to, arena)};
+    int result = copy_row(row, arena, ctx); /* it may have been added since the copy */
+    result = result == PH_OK ? set_mapping(move->accounts, &alias, true, move->err) : result;
+    return result == PH_OK ? set_mapping(move->accounts, row, false, move->err) : result;
+}
+
+static int each_row(struct mapping_move *move, struct ph_mapping_search search, ph_mapping_row_each *each)
+{
+    const int result = ph_store_mapping_search(move->db, &search, each, move, move->err);
+    ph_name_cache_clear(move->accounts->names);
+    return result;
+}
+
+int ph_domain_copy_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                            struct ph_error *err)
+{
+    struct mapping_move move = {accounts, accounts->db, from, to, '\0', err};
+    return each_row(&move, (struct ph_mapping_search){.from_domain = from}, copy_row);
+}
+
+int ph_domain_switch_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                              struct ph_error *err)
+{
+    struct mapping_move move = {accounts, accounts->db, from, to, '\0', err};
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const int result =
+        each_row(&move, (struct ph_mapping_search){.to = join(PH_BYTES("@"), from, &arena)}, redirect_row);
+    ph_arena_fini(&arena);
+    return result == PH_OK ? each_row(&move, (struct ph_mapping_search){.from_domain = from}, replace_row)
+                           : result;
+}
+
+struct survey {
+    struct mapping_move move;
+    size_t count;
+};
+
+static int count_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
+{
+    struct survey *survey = ctx;
+    survey->count += is_pending(&survey->move, row, arena) ? 1 : 0;
+    return PH_OK;
+}
+
+/* An address may exist in both domains only if one is an alias of the other. */
+static int check_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
+{
+    const struct mapping_move *move = ctx;
+    if (!ph_bytes_eq(row->domain, move->to) || ph_bytes_eq(row->mapping, alias_to(row, move->from, arena))) {
+        return PH_OK;
+    }
+    struct ph_bytes allowed = alias_to(row, move->to, arena);
+    int result = ph_store_user_check(move->db, ph_address_join(row->user, move->from, arena), move->err);
+    if (result == PH_ENOTFOUND) {
+        result =
+            ph_store_mapping_get(move->db, row->user, move->from, find_other_mapping, &allowed, move->err);
+    } else if (result == PH_OK) {
+        result = PH_ECONFLICT;
+    }
+    const struct ph_bytes local = ph_bytes_eq(row->user, PH_BYTES("*")) ? PH_BYTES("") : row->user;
+    return result == PH_ECONFLICT
+               ? ph_fail(move->err, result,
+                         "%.150s is a group or an alias of another address: remove that first",
+                         ph_arena_strdup(arena, ph_address_join(local, move->to, arena)))
+               : result;
+}
+
+int ph_domain_check_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                             size_t *out_count, struct ph_error *err)
+{
+    struct survey survey = {.move = {accounts, accounts->db, from, to, '\0', err}};
+    const int result = ph_store_mapping_search(accounts->db, &(struct ph_mapping_search){.from_domain = from},
+                                               count_row, &survey, err);
+    *out_count = survey.count;
+    return result == PH_OK
+               ? ph_store_mapping_search(accounts->db, &(struct ph_mapping_search){.from_domain = to},
+                                         check_row, &survey.move, err)
+               : result;
 }

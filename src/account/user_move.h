@@ -21,6 +21,18 @@ int ph_user_move_mappings(struct ph_accounts *accounts, struct ph_bytes from, st
 int ph_user_move_finish(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
                         bool keeps_address, struct ph_error *err) PH_MUST_USE;
 
+/* In these three, FROM and TO are domains (admin/account/domain_move.h). */
+
+/* Counts the mappings that would move. PH_ECONFLICT: TO has one for a name that FROM uses too. */
+int ph_domain_check_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                             size_t *out_count, struct ph_error *err) PH_MUST_USE;
+/* Gives TO the aliases, groups and catch-all of FROM, whose users have moved. */
+int ph_domain_copy_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                            struct ph_error *err) PH_MUST_USE;
+/* Then redirects the mappings that lead to them, and makes each of FROM an alias of its copy. */
+int ph_domain_switch_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                              struct ph_error *err) PH_MUST_USE;
+
 /* Serializes the renames of this process. */
 void ph_user_move_lock(struct ph_accounts *accounts);
 void ph_user_move_unlock(struct ph_accounts *accounts);

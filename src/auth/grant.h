@@ -10,7 +10,8 @@
 
 struct ph_grant {
     unsigned scopes;
-    struct ph_bytes domains; /* canonical, separated by spaces; empty: all */
+    /* Canonical, separated by spaces; empty: all. A caller's grant lists every domain of its customers (ph_customer_domains). */
+    struct ph_bytes domains;
 };
 
 static inline bool ph_grant_is_limited(const struct ph_grant *grant)

@@ -2,6 +2,7 @@
 /* The value of the state PH_RULE_ADMINISTRATOR is the role's name and then its domains, separated by spaces. */
 #include "auth/roles.h"
 
+#include "account/customers.h"
 #include "account/identity.h"
 #include "auth/credential/tokens.h"
 #include "auth/support.h"
@@ -42,10 +43,14 @@ bool ph_role_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_a
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
     struct ph_bytes value = {0};
-    return ph_account_state_is_used(states, PH_RULE_ADMINISTRATOR) &&
-           ph_account_state_get(states, PH_RULE_ADMINISTRATOR, ph_identity_key(states, user, arena), arena,
-                                &value) &&
-           parse_value(value, out_role);
+    const bool has_role = ph_account_state_is_used(states, PH_RULE_ADMINISTRATOR) &&
+                          ph_account_state_get(states, PH_RULE_ADMINISTRATOR,
+                                               ph_identity_key(states, user, arena), arena, &value) &&
+                          parse_value(value, out_role);
+    if (has_role) {
+        out_role->grant.domains = ph_customer_domains(accounts, out_role->grant.domains, arena);
+    }
+    return has_role;
 }
 
 int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_role *role,
@@ -104,6 +109,7 @@ struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_a
         listing.first = one->next;
         if (ph_identity_find(states, one->user, arena, &one->user)) {
             struct ph_administrator **place = &sorted;
+            one->role.grant.domains = ph_customer_domains(accounts, one->role.grant.domains, arena);
             while (*place != NULL && is_before((*place)->user, one->user)) {
                 place = &(*place)->next;
             }
@@ -114,13 +120,13 @@ struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_a
     return sorted;
 }
 
-static int drop_domain(struct ph_accounts *accounts, struct ph_administrator *one, struct ph_bytes domain,
-                       struct ph_error *err)
+static int drop_domains(struct ph_accounts *accounts, struct ph_administrator *one, struct ph_bytes domains,
+                        struct ph_error *err)
 {
     struct ph_buf kept = PH_BUF(SIZE_MAX);
     for (struct ph_bytes rest = one->role.grant.domains; rest.len > 0;) {
         const struct ph_bytes word = ph_bytes_next_word(&rest);
-        if (!ph_bytes_eq(word, domain)) {
+        if (!ph_bytes_has_word(domains, word)) {
             ph_buf_str(&kept, kept.len > 0 ? " " : "");
             ph_buf_bytes(&kept, word);
         }
@@ -139,8 +145,11 @@ int ph_roles_forget_domain(struct ph_accounts *accounts, struct ph_bytes domain,
     ph_arena_init(&arena, 0);
     for (struct ph_administrator *one = ph_roles_list(accounts, &arena); result == PH_OK && one != NULL;
          one = one->next) {
-        result = ph_bytes_has_word(one->role.grant.domains, domain) ? drop_domain(accounts, one, domain, err)
-                                                                    : PH_OK;
+        if (ph_bytes_has_word(one->role.grant.domains, domain)) {
+            const bool is_leaving = ph_bytes_eq(ph_grant_domain_of(one->user), domain);
+            result = drop_domains(accounts, one,
+                                  is_leaving ? ph_customer_domains(accounts, domain, &arena) : domain, err);
+        }
     }
     ph_arena_fini(&arena);
     return result;

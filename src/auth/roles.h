@@ -18,7 +18,7 @@ struct ph_role {
 
 /* Sets the name and the scopes of *OUT_ROLE. PH_EINVALID lists the roles. */
 int ph_role_parse(struct ph_bytes name, struct ph_role *out_role, struct ph_error *err) PH_MUST_USE;
-/* Reports whether USER has a role. Its domains are in ARENA. Does not check whether the user may log in. */
+/* Reports whether USER has a role. Its domains are in ARENA, and include all of their customers'. Does not check whether the user may log in. */
 bool ph_role_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
                  struct ph_role *out_role);
 /* Replaces the role of USER, who exists. NULL removes it. Deletes the support grants to USER that it does not cover. */
@@ -32,7 +32,8 @@ struct ph_administrator {
 };
 /* Returns all administrators, sorted by name, in ARENA. */
 struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_arena *arena);
-/* Takes DOMAIN out of every role. A role that has no other domain is removed. */
+/* Takes DOMAIN, which is about to leave its customer or the site, out of every role. The role keeps the customer's other domains,
+ * unless its account is in DOMAIN. A role that has no domain left is removed. */
 int ph_roles_forget_domain(struct ph_accounts *accounts, struct ph_bytes domain,
                            struct ph_error *err) PH_MUST_USE;
 

@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 
-from support import hosting
+from support import domain_rename, hosting
 from support.site import Site
 
 QUICK = [hosting.check_the_long_user_list, hosting.check_the_total_quota, hosting.check_suspension]
@@ -18,3 +18,9 @@ def test_domains_in_a_cluster(kept_keyspaces, checks):
         site = Site(stack, make(profile="deferred"), has_twin=True)
         for check in checks:
             check(site)
+
+
+@pytest.mark.long
+def test_a_domain_is_renamed_in_a_cluster(kept_keyspaces):
+    with kept_keyspaces.maker() as make, contextlib.ExitStack() as stack:
+        domain_rename.check_a_domain_moves_whole(Site(stack, make(profile="deferred")))

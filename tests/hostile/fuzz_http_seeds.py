@@ -75,6 +75,7 @@ ADDRESSES = ["$victim", "$victim", "$victim", "a@$domain", "b@$domain"]
 API_VALUES = {
     "user": ADDRESSES, "name": ["$victim", "$domain"], "address": ADDRESSES[2:], "target": ADDRESSES[2:], "domain": ["$domain", "other.$domain"],
     "source": ["other.$domain"], "mailbox": ["INBOX", "INBOX", "Work", "Work/2026"], "id": ["$kept"], "message": ["$kept"], "part": ["count", "size"],
+    "new": ["$domain"],
     "file": ["user.js"], "check": ["store"], "task": ["$task", "$task", "check", "reIndex", "SolveInconsistencies", "RecomputeCurrentQuotas"],
     "action": ["restore", "restore", "export", "import"], "scope": ["expired", "unreferenced"], "olderThan": ["30d"], "timeout": ["1s"],
     "status": ["completed"], "type": ["alias", "forward", "check"], "text": ["tea"], "from": ["a"], "mode": ["rebuildAll"], "quotaComponent": ["MAILBOX"],

@@ -17,6 +17,7 @@ NOT_DRAWN = {
     "only the admin API calls it": "mailbox subscribe-all, task forget",
     "it needs a named administrator's session": "support grant, support revoke",
     "the model has no groups and no mailboxes without an owner": "poster add, poster remove, shared-mailbox create",
+    "the model's accounts all have one domain": "domain rename",
     "it is for a datacenter that never returns, and every fault here ends": "queue takeover",
     "no fault moves a clock by days": "clock confirm",
     "it ends the process, as the fault `restart` does": "drain",

@@ -114,6 +114,7 @@ QUERIES = {
     "POST /mailboxes": "task=RecomputeMailboxCounters", "POST /messages": "task=SolveInconsistencies",
     "POST /quota/users": "task=RecomputeCurrentQuotas", "DELETE /messages": "olderThan=1d&user={user}",
     "GET /audit": "limit=1000", "DELETE /blobs": "scope=unreferenced", "POST /servers": "reload-certificate",
+    "PUT /users/{user}/rename/{address}": "dryRun",
 }  # fmt: skip
 # An Ed25519 key in PKCS #8 whose bytes are all zero.
 PRIVATE_KEY = "-----BEGIN PRIVATE KEY-----\\nMC4CAQAwBQYDK2VwBCIEI" + "A" * 43 + "\\n-----END PRIVATE KEY-----\\n"

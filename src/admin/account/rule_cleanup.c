@@ -3,7 +3,6 @@
 
 #include "account/domain_settings.h"
 #include "admin/account/account_data.h"
-#include "auth/roles.h"
 
 typedef bool term_test(struct ph_bytes term, struct ph_bytes wanted);
 
@@ -136,7 +135,6 @@ static int forget_domain_in(const struct ph_rule_job *job, const struct ph_rule_
 int ph_rules_forget_domain(const struct ph_rule_job *job, struct ph_bytes domain, const char **out_warning)
 {
     int result = ph_account_learn_changes(job->admin, job->err);
-    result = result == PH_OK ? ph_roles_forget_domain(job->admin->accounts, domain, job->err) : result;
     *out_warning = NULL;
     for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
         size_t count = 0;

@@ -48,11 +48,16 @@ static struct ph_account_job job_of(struct renaming *r, struct ph_bytes user)
     return (struct ph_account_job){.admin = r->admin, .user = user, .arena = &r->arena, .err = r->err};
 }
 
-static int check(struct renaming *r)
+static int check_names(struct renaming *r)
 {
     int result = ph_account_check_settled(r->admin->accounts, r->from, r->err);
     result = result == PH_OK ? ph_user_move_check(r->admin->accounts, r->from, r->to, r->err) : result;
-    result = result == PH_OK ? ph_user_check_hash_moves(r->admin->accounts, r->from, r->err) : result;
+    return result == PH_OK ? ph_user_check_hash_moves(r->admin->accounts, r->from, r->err) : result;
+}
+
+static int check(struct renaming *r)
+{
+    int result = check_names(r);
     const struct ph_account_job target = job_of(r, r->to);
     result = result == PH_OK ? ph_account_prepare_name(&target) : result;
     result = result == PH_OK ? ph_account_claim_name(r->admin->accounts, r->to, r->err) : result;
@@ -165,6 +170,21 @@ static int run(struct renaming *r)
                 ph_mailboxes_caps(r->admin->mailboxes)->has_catalog ? ", or a server will complete it" : "",
                 cause.text);
     }
+    return result;
+}
+
+int ph_user_rename_check(const struct ph_admin *admin, struct ph_bytes from, struct ph_bytes to,
+                         struct ph_error *err)
+{
+    struct renaming r = {
+        .admin = admin, .states = ph_accounts_states(admin->accounts), .from = from, .to = to, .err = err};
+    ph_arena_init(&r.arena, 0);
+    int result = PH_OK;
+    if (!has_state(&r, PH_ACCOUNT_MOVING_TO, from, to) && !is_done(&r)) {
+        result = check_names(&r);
+        result = result == PH_OK ? ph_account_check_settled(admin->accounts, to, err) : result;
+    }
+    ph_arena_fini(&r.arena);
     return result;
 }
 

@@ -16,5 +16,8 @@
  * PH_ECONFLICT: TO is in use. PH_EBUSY: one of the names is part of another rename. */
 int ph_user_rename(const struct ph_admin *admin, struct ph_bytes from, struct ph_bytes to,
                    bool keeps_old_address, struct ph_error *err) PH_MUST_USE;
+/* Checks both names as ph_user_rename does, and changes nothing. */
+int ph_user_rename_check(const struct ph_admin *admin, struct ph_bytes from, struct ph_bytes to,
+                         struct ph_error *err) PH_MUST_USE;
 
 #endif

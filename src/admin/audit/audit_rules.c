@@ -38,6 +38,7 @@ bool ph_audit_gives_access(const char *operation, const json_t *arguments)
     /* These give access only with one argument, or with one value of it. */
     static const char *const conditions[][3] = {{"user set", "oidc-subject", NULL},
                                                 {"user leave", "forward", NULL},
+                                                {"domain set", "customer", NULL},
                                                 {"policy set", "key", "journal"}};
     for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++) {
         const char *value = json_string_value(json_object_get(arguments, conditions[i][1]));

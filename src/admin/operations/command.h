@@ -123,7 +123,8 @@
     X(KEEP_NEWER_MAIL, "--keep-newer-mail", 0, NULL, "add the replaced store's newer mail and users")         \
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
       "add users who have no password; they receive mail but cannot log in yet")                              \
-    X(FORCE, "--force", 0, NULL, "skip the safety checks")
+    X(FORCE, "--force", 0, NULL, "skip the safety checks")                                                    \
+    X(CUSTOMER, "--customer", 0, "NAME", "the customer that owns the domain together with others, or none")
 
 enum ph_cli_option {
 #define PH_CLI_OPTION_ENUM(name, text, letter, value, doc) PH_CLI_##name,

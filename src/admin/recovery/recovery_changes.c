@@ -168,6 +168,14 @@ static int describe_state(struct describing *d, const struct ph_record_kind *kin
                strcmp(verb, "added") == 0 ? "SUSPENDED; repeat `domain suspend` now" : "resumed");
         return PH_OK;
     }
+    if (state == PH_DOMAIN_CUSTOMER) {
+        const size_t tab = ph_bytes_find(name, '\t');
+        report(d, "domain", text_of(run, ph_bytes_from(ph_bytes_first(name, tab), 1)),
+               ph_arena_printf(run->arena, "%s the customer %s",
+                               strcmp(verb, "added") == 0 ? "joined" : "left",
+                               text_of(run, ph_bytes_from(name, tab + 2))));
+        return PH_OK;
+    }
     const bool is_access = state == PH_ACCOUNT_SUSPENDED || state == PH_ACCOUNT_CLOSED;
     if (!is_access && kind->label == NULL) {
         return PH_OK;

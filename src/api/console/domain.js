@@ -21,9 +21,10 @@ async function usage(context, details) {
   const each = may("quota show") && await get(place);
   const limit = (key, label, format = String) => [key, label, { required: false, value: details[key] === null ? "" : format(details[key]) }];
   return [facts([
-    ["Users", meter("Users", details.users, details.user_limit)],
-    ["Storage", meter("Storage", details.bytes, details.bytes_limit, octets)],
-    ["Messages", meter("Messages", details.messages, details.messages_limit)],
+    details.customer && ["Customer", `${details.customer}: the figures are for ${details.customer_domains.join(", ")} together`],
+    ["Users", meter("Users", details.customer_users ?? details.users, details.user_limit)],
+    ["Storage", meter("Storage", details.customer_bytes ?? details.bytes, details.bytes_limit, octets)],
+    ["Messages", meter("Messages", details.customer_messages ?? details.messages, details.messages_limit)],
     each && ["Quota for each user", quotaText(each.computed)],
   ]), actions(action(context, "domain set", "Change limits", {
     verb: "Save",

@@ -25,8 +25,8 @@ export async function domains(context) {
     columns: [
       ["Domain", (one) => domainLink(one.domain), "title"],
       ["State", domainState, "word"],
-      ["Users", (one) => meter("Users", one.users, one.user_limit)],
-      ["Storage", (one) => meter("Storage", one.bytes, one.bytes_limit, octets)],
+      ["Users", (one) => meter("Users", one.customer_users ?? one.users, one.user_limit)],
+      ["Storage", (one) => meter("Storage", one.customer_bytes ?? one.bytes, one.bytes_limit, octets)],
     ],
   })];
 }

@@ -7,6 +7,7 @@
 #include <sodium.h>
 
 #include "auth/credential/user_tokens.h"
+#include "base/buf.h"
 #include "base/mem.h"
 
 enum { SECRET_BYTES = 32, NAME_MAX_BYTES = 64 };
@@ -184,50 +185,78 @@ struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes)
     return ph_bytes_from(stored, scopes->len + sizeof IN_DOMAINS - 1);
 }
 
+struct domain_search {
+    struct ph_bytes domain;
+    int (*each)(const struct ph_admin_token_row *row, void *ctx);
+    void *ctx;
+};
+
+static int pass_if_named(const struct ph_admin_token_row *row, void *ctx)
+{
+    const struct domain_search *search = ctx;
+    struct ph_bytes scopes = row->scopes;
+    return ph_bytes_has_word(ph_token_split_domains(&scopes), search->domain) ? search->each(row, search->ctx)
+                                                                              : 0;
+}
+
+int ph_token_each_of_domain(struct ph_db *db, struct ph_bytes domain,
+                            int (*each)(const struct ph_admin_token_row *row, void *ctx), void *ctx,
+                            struct ph_error *err)
+{
+    struct domain_search search = {domain, each, ctx};
+    struct ph_buf alone = PH_BUF(SIZE_MAX);
+    ph_buf_str(&alone, IN_DOMAINS);
+    ph_buf_bytes(&alone, domain);
+    int result =
+        ph_store_admin_token_find(db, PH_TOKEN_BY_OWNER, ph_buf_view(&alone), pass_if_named, &search, err);
+    if (result == PH_OK) {
+        result = ph_store_admin_token_find(db, PH_TOKEN_BY_OWNER, ph_bytes_str(IN_DOMAINS), pass_if_named,
+                                           &search, err);
+    }
+    ph_buf_fini(&alone);
+    return result;
+}
+
+struct replacement {
+    struct ph_bytes domain;
+    struct ph_bytes successor;
+    struct ph_plan plan;
+};
+
 static int drop_domain(const struct ph_admin_token_row *row, void *ctx)
 {
-    struct search *search = ctx;
-    struct ph_arena *arena = search->plan->arena;
+    struct replacement *r = ctx;
+    struct ph_arena *arena = r->plan.arena;
     struct ph_bytes scopes = row->scopes;
     struct ph_bytes rest = ph_token_split_domains(&scopes);
-    if (!ph_bytes_has_word(rest, search->name)) {
-        return 0;
-    }
-    const char *kept = "";
+    const char *kept = ph_arena_strdup(arena, r->successor);
     while (rest.len > 0) {
         const struct ph_bytes domain = ph_bytes_next_word(&rest);
-        if (!ph_bytes_eq(domain, search->name)) {
-            kept = ph_arena_printf(arena, "%s%s%s", kept, kept[0] == '\0' ? IN_DOMAINS : " ",
+        if (!ph_bytes_eq(domain, r->domain) && !ph_bytes_eq(domain, r->successor)) {
+            kept = ph_arena_printf(arena, "%s%s%s", kept, kept[0] == '\0' ? "" : " ",
                                    ph_arena_strdup(arena, domain));
         }
     }
     const struct ph_bytes hash = ph_arena_bytes(arena, row->hash);
     if (kept[0] == '\0') {
-        ph_store_admin_token_remove(search->plan, hash);
+        ph_store_admin_token_remove(&r->plan, hash);
     } else {
         ph_store_admin_token_set_scopes(
-            search->plan, hash,
-            ph_bytes_str(ph_arena_printf(arena, "%s%s", ph_arena_strdup(arena, scopes), kept)));
+            &r->plan, hash,
+            ph_bytes_str(ph_arena_printf(arena, "%s%s%s", ph_arena_strdup(arena, scopes), IN_DOMAINS, kept)));
     }
-    search->is_found = true;
     return 0;
 }
 
-int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_error *err)
+int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_bytes successor,
+                           struct ph_error *err)
 {
     struct ph_arena arena;
-    struct ph_plan plan;
+    struct replacement r = {.domain = domain, .successor = successor};
     ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    struct search search = {.name = domain, .plan = &plan};
-    const char *alone = ph_arena_printf(&arena, "%s%s", IN_DOMAINS, ph_arena_strdup(&arena, domain));
-    int result =
-        ph_store_admin_token_find(db, PH_TOKEN_BY_OWNER, ph_bytes_str(alone), drop_domain, &search, err);
-    if (result == PH_OK) {
-        result = ph_store_admin_token_find(db, PH_TOKEN_BY_OWNER, ph_bytes_str(IN_DOMAINS), drop_domain,
-                                           &search, err);
-    }
-    result = result == PH_OK && search.is_found ? ph_db_apply(db, &plan, err) : result;
+    ph_plan_init(&r.plan, &arena);
+    int result = ph_token_each_of_domain(db, domain, drop_domain, &r, err);
+    result = result == PH_OK && r.plan.count > 0 ? ph_db_apply(db, &r.plan, err) : result;
     ph_arena_fini(&arena);
     return result;
 }

@@ -77,8 +77,13 @@ int ph_token_check_hash(struct ph_db *db, const struct ph_clock *clock, const ui
                         struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 /* Cuts the domains off the stored SCOPES of a token, and returns them. They are empty for a token of all domains. */
 struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes);
-/* Takes the canonical DOMAIN out of every token. A token that has no other domain is revoked. */
-int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_error *err) PH_MUST_USE;
+/* Calls EACH for every token that names the canonical DOMAIN. */
+int ph_token_each_of_domain(struct ph_db *db, struct ph_bytes domain,
+                            int (*each)(const struct ph_admin_token_row *row, void *ctx), void *ctx,
+                            struct ph_error *err) PH_MUST_USE;
+/* Replaces DOMAIN by SUCCESSOR, which may be empty, in every token. A token that has no domain left is revoked. */
+int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_bytes successor,
+                           struct ph_error *err) PH_MUST_USE;
 /* Adds to PLAN that the tokens of USER, who goes, go with him. */
 int ph_token_forget_user(struct ph_db *db, struct ph_bytes user, struct ph_plan *plan,
                          struct ph_error *err) PH_MUST_USE;

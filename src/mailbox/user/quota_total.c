@@ -3,11 +3,14 @@
  * A domain's usage is the sum of its accounts' entries, and follows each change of them. So a delivery reads nothing. Before a refusal,
  * only the accounts that have deleted mail are read again. A background count of all accounts gives the first sum, and later finds
  * what other servers did. It runs only while the domain gets mail.
+ *
+ * The domains of a customer have one total, whose key is their list. A domain that joins or leaves therefore starts a new total.
  */
 #include "mailbox/user/quota_total.h"
 
 #include <stdlib.h>
 
+#include "account/customers.h"
 #include "account/domain_settings.h"
 #include "base/jobs.h"
 #include "base/mem.h"
@@ -35,7 +38,7 @@ struct ph_quota_total {
     bool is_counting;
     uint64_t started_us; /* of the last count */
     uint64_t due_us;     /* of the next one */
-    char domain[];
+    char domains[];
 };
 
 static uint64_t now_us(const struct ph_quotas *quotas)
@@ -43,15 +46,32 @@ static uint64_t now_us(const struct ph_quotas *quotas)
     return ph_mono_us(quotas->mailboxes->clock);
 }
 
-static bool has_domain(const void *item, const void *key)
+static bool has_domains(const void *item, const void *key)
 {
-    return ph_bytes_eq(ph_bytes_str(((const struct ph_quota_total *)item)->domain),
+    return ph_bytes_eq(ph_bytes_str(((const struct ph_quota_total *)item)->domains),
                        *(const struct ph_bytes *)key);
 }
 
-static struct ph_quota_total *find(struct ph_quotas *quotas, struct ph_bytes domain)
+static void count(struct ph_job *job);
+
+/* Finds the total of DOMAIN's customer. If there is none, it returns NULL, or with MAY_ADD a new one. */
+static struct ph_quota_total *find(struct ph_quotas *quotas, struct ph_bytes domain, bool may_add)
 {
-    return ph_map_find(&quotas->totals, ph_hash_bytes(domain), has_domain, &domain);
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const struct ph_bytes domains = ph_customer_domains(quotas->mailboxes->accounts, domain, &arena);
+    struct ph_quota_total *total =
+        ph_map_find(&quotas->totals, ph_hash_bytes(domains), has_domains, &domains);
+    if (total == NULL && may_add) {
+        total = ph_zalloc(sizeof *total + domains.len + 1);
+        memcpy(total->domains, domains.ptr, domains.len);
+        total->job.run = count;
+        total->quotas = quotas;
+        ph_map_add(&quotas->totals, &total->node, ph_hash_bytes(domains));
+        atomic_store(&quotas->has_totals, true);
+    }
+    ph_arena_fini(&arena);
+    return total;
 }
 
 static struct ph_bytes domain_of(const struct ph_quota_account *account)
@@ -86,11 +106,43 @@ static bool read_limits(struct ph_quotas *quotas, struct ph_bytes domain, struct
 
 /* ---- Following the accounts ---- */
 
+/* The total is counted again if the customer gets the same domains back. */
+static void leave(struct ph_quota_account *account)
+{
+    struct ph_quota_total *total = account->total;
+    for (struct ph_quota_account *at = total->first_suspect; total->suspect_count > 0;
+         total->suspect_count--) {
+        at->is_suspect = false;
+        at = at->next_suspect;
+    }
+    ph_usage_subtract(&total->usage, &account->counted);
+    account->counted = (struct ph_usage){0};
+    total->has_count = false;
+    total->due_us = 0;
+    total->quotas->member_count--;
+}
+
+static void assign(struct ph_quota_account *account, struct ph_quota_total *total)
+{
+    if (account->total == total) {
+        return;
+    }
+    if (account->total != NULL) {
+        leave(account);
+    }
+    account->total = total;
+    if (total != NULL) {
+        total->quotas->member_count++;
+    }
+}
+
 void ph_quota_total_join(struct ph_quotas *quotas, struct ph_quota_account *account)
 {
-    if (account->total == NULL && quotas->totals.count > 0) {
-        account->total = find(quotas, domain_of(account));
-        quotas->member_count += account->total != NULL ? 1 : 0;
+    const uint64_t mark =
+        quotas->totals.count == 0 ? 0 : quotas->totals.count + ph_customers_mark(quotas->mailboxes->accounts);
+    if (account->total_mark != mark) {
+        account->total_mark = mark;
+        assign(account, find(quotas, domain_of(account), false));
     }
 }
 
@@ -119,7 +171,7 @@ void ph_quota_total_suspect(struct ph_quota_account *account)
 
 void ph_quota_total_forget_user(struct ph_quotas *quotas, struct ph_bytes user)
 {
-    struct ph_quota_total *total = quotas->totals.count == 0 ? NULL : find(quotas, ph_domain_of(user));
+    struct ph_quota_total *total = quotas->totals.count == 0 ? NULL : find(quotas, ph_domain_of(user), false);
     if (total != NULL) {
         struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
         ph_quota_total_suspect(account);
@@ -142,7 +194,10 @@ static int read_suspect(struct ph_quota_total *total, struct ph_error *err)
     total->first_suspect = account->next_suspect;
     total->suspect_count--;
     account->is_suspect = false;
-    return read_account(total->quotas, account, err);
+    account->users++; /* it may leave the total while it is read */
+    const int result = read_account(total->quotas, account, err);
+    ph_quota_account_release(account);
+    return result;
 }
 
 /* ---- Counting ---- */
@@ -165,10 +220,11 @@ static void count(struct ph_job *job)
     struct ph_quotas *quotas = total->quotas;
     struct ph_error ignored = {0};
     const bool was_bulk = ph_db_set_bulk(true);
-    const int result = atomic_load(&quotas->is_stopping)
-                           ? PH_EUNAVAILABLE
-                           : ph_user_list(quotas->mailboxes->accounts, ph_bytes_str(total->domain),
-                                          count_user, quotas, &ignored);
+    int result = atomic_load(&quotas->is_stopping) ? PH_EUNAVAILABLE : PH_OK;
+    for (struct ph_bytes rest = ph_bytes_str(total->domains); result == PH_OK && rest.len > 0;) {
+        result = ph_user_list(quotas->mailboxes->accounts, ph_bytes_next_word(&rest), count_user, quotas,
+                              &ignored);
+    }
     (void)ph_db_set_bulk(was_bulk);
     pthread_mutex_lock(&quotas->lock);
     const uint64_t rest_us = (now_us(quotas) - total->started_us) * REST_FACTOR;
@@ -202,21 +258,19 @@ static void await_count(struct ph_quota_total *total)
     }
 }
 
-/* Gives ACCOUNT, whose domain has a limit, a total that is good enough to accept mail by. */
-static int prepare(struct ph_quotas *quotas, struct ph_quota_account *account, struct ph_error *err)
+/* Returns the total of ACCOUNT, whose domain has a limit. */
+static struct ph_quota_total *total_of(struct ph_quotas *quotas, struct ph_quota_account *account)
 {
     ph_quota_total_join(quotas, account);
     if (account->total == NULL) {
-        const struct ph_bytes domain = domain_of(account);
-        struct ph_quota_total *fresh = ph_zalloc(sizeof *fresh + domain.len + 1);
-        memcpy(fresh->domain, domain.ptr, domain.len);
-        fresh->job.run = count;
-        fresh->quotas = quotas;
-        ph_map_add(&quotas->totals, &fresh->node, ph_hash_bytes(domain));
-        atomic_store(&quotas->has_totals, true);
-        ph_quota_total_join(quotas, account);
+        assign(account, find(quotas, domain_of(account), true));
     }
-    struct ph_quota_total *total = account->total;
+    return account->total;
+}
+
+/* Makes TOTAL good enough to accept mail by. */
+static int prepare(struct ph_quota_total *total, struct ph_error *err)
+{
     int result = start_count_if_due(total, err);
     if (!total->has_count) {
         await_count(total);
@@ -248,8 +302,8 @@ int ph_quota_total_check(struct ph_quotas *quotas, struct ph_quota_account *acco
     if (!read_limits(quotas, domain_of(account), &quota)) {
         return PH_OK;
     }
-    int result = prepare(quotas, account, err);
-    struct ph_quota_total *total = account->total;
+    struct ph_quota_total *total = total_of(quotas, account);
+    int result = prepare(total, err);
     if (result != PH_OK || fits(total, request, &quota)) {
         return result;
     }
@@ -261,8 +315,9 @@ int ph_quota_total_check(struct ph_quotas *quotas, struct ph_quota_account *acco
          result == PH_OK && left > 0 && total->suspect_count > 0 && !fits(total, request, &quota); left--) {
         result = read_suspect(total, err);
     }
-    return result != PH_OK || fits(total, request, &quota) ? result
-                                                           : ph_quota_refuse(total->domain, &quota, err);
+    return result != PH_OK || fits(total, request, &quota)
+               ? result
+               : ph_quota_refuse(strrchr(account->user, '@') + 1, &quota, err);
 }
 
 int ph_quota_get_total(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_quota *out_quota,
@@ -274,8 +329,8 @@ int ph_quota_get_total(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
     }
     pthread_mutex_lock(&quotas->lock);
     struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
-    int result = prepare(quotas, account, err);
-    struct ph_quota_total *total = account->total;
+    struct ph_quota_total *total = total_of(quotas, account);
+    int result = prepare(total, err);
     for (size_t left = total->suspect_count < SHOWN_READS_MAX ? total->suspect_count : SHOWN_READS_MAX;
          result == PH_OK && left > 0 && total->suspect_count > 0; left--) {
         result = read_suspect(total, err);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The total quota of a domain (account/domain_settings.h). The functions of mailbox/user/quota.h apply it together with the user's own.
+ * The total quota of a domain, or of all domains of a customer (account/domain_settings.h). The functions of mailbox/user/quota.h apply it together with the user's own.
  * Threads: any. Blocking: the store.
  */
 #ifndef PH_MAILBOX_QUOTA_TOTAL_H

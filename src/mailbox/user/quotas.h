@@ -36,10 +36,11 @@ struct ph_quota_account {
     uint64_t usage_us;
     uint64_t doubted_us;          /* until then nobody waits for plans under way */
     unsigned warned;              /* the percentage that was passed last, and not left since */
-    struct ph_quota_total *total; /* of its domain, or NULL; an entry that has one is never dropped */
+    struct ph_quota_total *total; /* of its customer, or NULL; an entry that has one is never dropped */
     struct ph_usage counted;      /* its part of that total */
     bool is_suspect;              /* that part may be wrong */
     struct ph_quota_account *next_suspect;
+    uint64_t total_mark; /* of the customers and the totals, when `total` was looked up */
     size_t user_len;
     char user[];
 };
@@ -54,7 +55,7 @@ struct ph_quotas {
     uint64_t generation; /* one more with every limit that is set here */
     uint32_t hand;       /* where room for new entries is looked for next */
     struct ph_map accounts;
-    struct ph_map totals;    /* by domain */
+    struct ph_map totals;    /* by the customer's list of domains */
     size_t member_count;     /* of the accounts that have a total */
     struct ph_jobs *counter; /* NULL until the first total is counted */
     atomic_bool has_totals;
@@ -115,7 +116,7 @@ struct ph_quota_request {
 /* The rest needs the lock, which the check may give up in the meantime. If it passes, the room is there now. */
 int ph_quota_total_check(struct ph_quotas *quotas, struct ph_quota_account *account,
                          const struct ph_quota_request *request, struct ph_error *err) PH_MUST_USE;
-/* Links ACCOUNT to the total of its domain, if one is kept. */
+/* Links ACCOUNT to the total of its customer, if one is kept. */
 void ph_quota_total_join(struct ph_quotas *quotas, struct ph_quota_account *account);
 void ph_quota_total_change(struct ph_quota_account *account, const struct ph_usage *more,
                            const struct ph_usage *less);

@@ -5,6 +5,7 @@
 #include "account/domain_tenure.h"
 #include "account/listing.h"
 #include "admin/account/account_data.h"
+#include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/missing_target.h"
@@ -190,7 +191,10 @@ int ph_op_alias_add(struct ph_operation *op)
         result = ph_mapping_add(op->admin->accounts, &mapping, op->err);
         ph_op_warn(op, result == PH_OK ? warning : NULL);
     }
-    ph_op_warn(op, result == PH_OK ? ph_op_missing_target_warning(op, &mapping, NULL) : NULL);
+    if (result == PH_OK) {
+        ph_op_warn(op, ph_op_missing_target_warning(op, &mapping, NULL));
+        ph_op_warn_of_isolated_alias(op, &mapping);
+    }
     return result;
 }
 

@@ -2,6 +2,7 @@
 #include "admin/operations/accounts/administrators.h"
 
 #include "account/account_state.h"
+#include "account/customers.h"
 #include "account/domain_settings.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/permission.h"
@@ -50,6 +51,7 @@ int ph_op_admin_add(struct ph_operation *op)
         ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, user, NULL, NULL)) {
         return ph_fail(op->err, PH_EINVALID, "a shared mailbox cannot be an administrator");
     }
+    role.grant.domains = ph_customer_domains(accounts, role.grant.domains, &op->arena);
     result = result == PH_OK ? ph_role_set(accounts, user, &role, op->err) : result;
     if (result == PH_OK) {
         json_object_update_new(op->result, item_of(op, user, &role));

@@ -2,8 +2,10 @@
 /* The state, limits and usage of domains. */
 #include "admin/operations/accounts/domain.h"
 
+#include "account/customers.h"
 #include "account/domain_settings.h"
 #include "admin/account/account_data.h"
+#include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
 #include "mailbox/counts/counts.h"
@@ -36,31 +38,85 @@ static json_t *limit_of(struct ph_operation *op, struct ph_bytes domain, enum ph
     return value == PH_DOMAIN_UNSET ? json_null() : json_integer((json_int_t)value);
 }
 
-static int describe(struct ph_operation *op, struct ph_bytes domain, const json_t *users, json_t *out)
+/* Adds an array to USERS for each domain of DOMAIN's customer. */
+static void want_users(struct ph_operation *op, struct ph_bytes domain, json_t *users)
+{
+    for (struct ph_bytes rest = ph_customer_domains(op->admin->accounts, domain, &op->arena); rest.len > 0;) {
+        json_object_set_new(users, ph_arena_strdup(&op->arena, ph_bytes_next_word(&rest)), json_array());
+    }
+}
+
+/* Replaces each array of users in DOMAINS by an object with their number and usage. */
+static int sum_usage(struct ph_operation *op, json_t *domains)
+{
+    int result = PH_OK;
+    for (void *at = json_object_iter(domains); result == PH_OK && at != NULL;
+         at = json_object_iter_next(domains, at)) {
+        const json_t *users = json_object_iter_value(at);
+        struct ph_usage sum = {0};
+        for (size_t i = 0; result == PH_OK && i < json_array_size(users); i++) {
+            struct ph_usage usage = {0};
+            result = ph_counts_usage(op->admin->mailboxes,
+                                     ph_bytes_str(json_string_value(json_array_get(users, i))), &usage, NULL,
+                                     op->err);
+            sum.messages += usage.messages;
+            sum.octets += usage.octets;
+        }
+        json_object_iter_set_new(domains, at,
+                                 json_pack("{s:I, s:I, s:I}", "users", (json_int_t)json_array_size(users),
+                                           "messages", (json_int_t)sum.messages, "bytes",
+                                           (json_int_t)sum.octets));
+    }
+    return result;
+}
+
+/* Adds up the member KEY of those SUMS that DOMAINS lists. */
+static json_int_t total_of(const json_t *sums, struct ph_bytes domains, const char *key)
+{
+    json_int_t total = 0;
+    while (domains.len > 0) {
+        const struct ph_bytes domain = ph_bytes_next_word(&domains);
+        total += json_integer_value(
+            json_object_get(json_object_getn(sums, (const char *)domain.ptr, domain.len), key));
+    }
+    return total;
+}
+
+static void describe_customer(struct ph_operation *op, struct ph_bytes domain, const json_t *sums,
+                              json_t *out)
+{
+    const struct ph_bytes name = ph_customer_name(op->admin->accounts, domain, &op->arena);
+    const struct ph_bytes domains = ph_customer_domains(op->admin->accounts, domain, &op->arena);
+    json_object_set_new(out, "customer", name.len == 0 ? json_null() : ph_op_string(name));
+    if (name.len == 0) {
+        return;
+    }
+    json_t *list = json_array();
+    for (struct ph_bytes rest = domains; rest.len > 0;) {
+        json_array_append_new(list, ph_op_string(ph_bytes_next_word(&rest)));
+    }
+    json_object_update_new(out, json_pack("{s:o, s:I, s:I, s:I}", "customer_domains", list, "customer_users",
+                                          total_of(sums, domains, "users"), "customer_messages",
+                                          total_of(sums, domains, "messages"), "customer_bytes",
+                                          total_of(sums, domains, "bytes")));
+}
+
+static void describe(struct ph_operation *op, struct ph_bytes domain, const json_t *sums, json_t *out)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_usage sum = {0};
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(users); i++) {
-        struct ph_usage usage = {0};
-        result =
-            ph_counts_usage(op->admin->mailboxes, ph_bytes_str(json_string_value(json_array_get(users, i))),
-                            &usage, NULL, op->err);
-        sum.messages += usage.messages;
-        sum.octets += usage.octets;
-    }
     const uint64_t own = ph_domain_setting_get(accounts, domain, PH_DOMAIN_ISOLATION);
     const char *isolation = own == 1 ? "on" : "off";
     json_object_update_new(
-        out, json_pack("{s:o, s:b, s:b, s:s, s:I, s:o, s:I, s:o, s:I, s:o}", "domain", ph_op_string(domain),
-                       "suspended", ph_domain_is_suspended(accounts, domain), "isolated",
-                       ph_domain_is_isolated(accounts, domain), "isolation",
-                       own == PH_DOMAIN_UNSET ? "default" : isolation, "users",
-                       (json_int_t)json_array_size(users), "user_limit",
-                       limit_of(op, domain, PH_DOMAIN_USER_LIMIT), "messages", (json_int_t)sum.messages,
-                       "messages_limit", limit_of(op, domain, PH_DOMAIN_MESSAGES_LIMIT), "bytes",
-                       (json_int_t)sum.octets, "bytes_limit", limit_of(op, domain, PH_DOMAIN_BYTES_LIMIT)));
-    return result;
+        out,
+        json_pack("{s:o, s:b, s:b, s:s, s:I, s:o, s:I, s:o, s:I, s:o}", "domain", ph_op_string(domain),
+                  "suspended", ph_domain_is_suspended(accounts, domain), "isolated",
+                  ph_domain_is_isolated(accounts, domain), "isolation",
+                  own == PH_DOMAIN_UNSET ? "default" : isolation, "users", total_of(sums, domain, "users"),
+                  "user_limit", limit_of(op, domain, PH_DOMAIN_USER_LIMIT), "messages",
+                  total_of(sums, domain, "messages"), "messages_limit",
+                  limit_of(op, domain, PH_DOMAIN_MESSAGES_LIMIT), "bytes", total_of(sums, domain, "bytes"),
+                  "bytes_limit", limit_of(op, domain, PH_DOMAIN_BYTES_LIMIT)));
+    describe_customer(op, domain, sums, out);
 }
 
 int ph_op_domain_show(struct ph_operation *op)
@@ -71,10 +127,15 @@ int ph_op_domain_show(struct ph_operation *op)
     if (result != PH_OK) {
         return result;
     }
-    json_t *users = json_array();
-    json_t *domains = json_pack("{s:o}", ph_arena_strdup(&op->arena, domain), users);
-    result = ph_user_list(op->admin->accounts, domain, ph_op_group_user, domains, op->err);
-    result = result == PH_OK ? describe(op, domain, users, op->result) : result;
+    json_t *domains = json_object();
+    want_users(op, domain, domains);
+    for (void *at = json_object_iter(domains); result == PH_OK && at != NULL;
+         at = json_object_iter_next(domains, at)) {
+        result = ph_user_list(op->admin->accounts, ph_bytes_str(json_object_iter_key(at)), ph_op_group_user,
+                              domains, op->err);
+    }
+    result = result == PH_OK ? sum_usage(op, domains) : result;
+    describe(op, domain, domains, op->result);
     json_decref(domains);
     return result;
 }
@@ -82,7 +143,8 @@ int ph_op_domain_show(struct ph_operation *op)
 struct selecting {
     struct ph_operation *op;
     const char *search;
-    json_t *domains;
+    json_t *names;
+    json_t *domains; /* those, and the others of their customers */
 };
 
 static int select_domain(struct ph_bytes domain, void *ctx)
@@ -90,7 +152,10 @@ static int select_domain(struct ph_bytes domain, void *ctx)
     const struct selecting *s = ctx;
     const char *name = ph_arena_strdup(&s->op->arena, domain);
     if (ph_op_covers(s->op->request, domain) && strcasestr(name, s->search) != NULL) {
-        json_object_set_new(s->domains, name, json_array());
+        json_array_append_new(s->names, ph_op_string(domain));
+        if (json_object_get(s->domains, name) == NULL) {
+            want_users(s->op, domain, s->domains);
+        }
     }
     return PH_OK;
 }
@@ -100,19 +165,19 @@ int ph_op_domain_totals(struct ph_operation *op)
 {
     struct ph_bytes search = PH_BYTES("");
     int result = ph_op_text_or(op, "search", search, &search);
-    struct selecting s = {op, ph_arena_strdup(&op->arena, search), json_object()};
+    struct selecting s = {op, ph_arena_strdup(&op->arena, search), json_array(), json_object()};
     result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
     result = result == PH_OK ? ph_domain_list(op->admin->accounts, select_domain, &s, op->err) : result;
     result = result == PH_OK
                  ? ph_user_list(op->admin->accounts, PH_BYTES(""), ph_op_group_user, s.domains, op->err)
                  : result;
-    for (void *at = json_object_iter(s.domains); result == PH_OK && at != NULL;
-         at = json_object_iter_next(s.domains, at)) {
+    result = result == PH_OK ? sum_usage(op, s.domains) : result;
+    for (size_t i = 0; result == PH_OK && i < json_array_size(s.names); i++) {
         json_t *item = json_object();
-        result = describe(op, ph_bytes_str(json_object_iter_key(at)), json_object_iter_value(at), item);
-        result = result == PH_OK ? ph_op_item(op, json_incref(item)) : result;
-        json_decref(item);
+        describe(op, ph_bytes_str(json_string_value(json_array_get(s.names, i))), s.domains, item);
+        result = ph_op_item(op, item);
     }
+    json_decref(s.names);
     json_decref(s.domains);
     return result;
 }
@@ -157,6 +222,7 @@ int ph_op_domain_set(struct ph_operation *op)
 {
     uint64_t values[PH_DOMAIN_SETTING_COUNT] = {0};
     struct ph_bytes domain = {0};
+    const bool has_customer = json_object_get(op->request->arguments, "customer") != NULL;
     bool has_value = false;
     int result = ph_op_text(op, "domain", &domain);
     const bool is_site = ph_bytes_eq(domain, PH_BYTES("all"));
@@ -166,14 +232,24 @@ int ph_op_domain_set(struct ph_operation *op)
         has_value = has_value || is_given(op, i);
         result = is_given(op, i) ? read_value(op, i, is_site, &values[i]) : PH_OK;
     }
-    if (result == PH_OK && !has_value) {
-        return ph_fail(op->err, PH_EINVALID, "nothing to set: give a user limit, a total quota or isolation");
+    if (result == PH_OK && !has_value && !has_customer) {
+        return ph_fail(op->err, PH_EINVALID,
+                       "nothing to set: give a customer, a user limit, a total quota or isolation");
     }
+    if (result == PH_OK && has_customer && is_site) {
+        return ph_fail(op->err, PH_EINVALID, "only isolation can be set for all domains: name a domain");
+    }
+    if (result == PH_OK && has_value && ph_op_flag(op, "dry-run")) {
+        return ph_fail(op->err, PH_EINVALID, "a dry run is possible only for a change of the customer alone");
+    }
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    result = result == PH_OK && has_customer ? ph_op_customer_set(op, domain) : result;
     for (unsigned i = 0; result == PH_OK && i < PH_DOMAIN_SETTING_COUNT; i++) {
         result = is_given(op, i) ? ph_domain_setting_set(op->admin->accounts, domain, i, values[i], op->err)
                                  : PH_OK;
     }
-    return result;
+    const bool may_isolate = is_given(op, PH_DOMAIN_ISOLATION) && values[PH_DOMAIN_ISOLATION] != 0;
+    return result == PH_OK && may_isolate ? ph_op_warn_of_isolated_aliases(op, domain) : result;
 }
 
 /* ---- suspend, resume ---- */

@@ -7,6 +7,8 @@
 
 ph_operation_run ph_op_domain_show, ph_op_domain_totals, ph_op_domain_set, ph_op_domain_suspend,
     ph_op_domain_resume;
+/* domain_rename.c */
+ph_operation_run ph_op_domain_rename;
 
 /* A callback for ph_user_list. CTX is a JSON object with an array for each wanted domain, which gets its users. */
 int ph_op_group_user(struct ph_bytes user, void *ctx);

@@ -4,13 +4,15 @@
  * removed by `user remove`, and the domain's row goes last. So a repeated command completes an interrupted one.
  */
 #include "account/address.h"
+#include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "account/holds.h"
+#include "admin/account/domain_move.h"
+#include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/domain_references.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/policy/rules.h"
-#include "auth/credential/tokens.h"
 #include "base/array.h"
 #include "delivery/expand/recipient.h"
 #include "mailbox/counts/counts.h"
@@ -183,7 +185,7 @@ static int remove_users(struct removal *r)
 
 static int remove_rights_and_rules(const struct removal *r)
 {
-    int result = ph_token_forget_domain(r->op->admin->db, r->domain, r->op->err);
+    int result = ph_op_customer_leave(r->op, r->domain);
     result = result == PH_OK ? ph_domain_tenure_note_removal(r->op->admin->accounts, r->domain, r->op->err)
                              : result;
     return result == PH_OK ? ph_op_forget_rules(r->op, ph_rules_forget_domain, r->domain) : result;
@@ -199,10 +201,16 @@ static int remove_settings(const struct removal *r)
                : result;
 }
 
-/* The settings go after the row, which fails if a user was added in the meantime. */
+/* The settings go after the row, which fails if a user was added in the meantime. The customer goes before it, so that no
+ * interruption leaves the name to that customer. */
 static int remove_domain(struct removal *r)
 {
-    const int result = ph_domain_remove(r->op->admin->accounts, r->domain, r->op->err);
+    struct ph_accounts *accounts = r->op->admin->accounts;
+    int result = ph_domain_move_forget(accounts, r->domain, r->op->err);
+    if (result == PH_OK && ph_customer_name(accounts, r->domain, &r->op->arena).len > 0) {
+        result = ph_op_customer_leave(r->op, r->domain);
+    }
+    result = result == PH_OK ? ph_domain_remove(accounts, r->domain, r->op->err) : result;
     if (result != PH_OK) {
         return result == PH_EBUSY ? refuse_users(r) : result;
     }

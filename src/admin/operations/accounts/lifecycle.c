@@ -13,6 +13,8 @@
 #include "account/unclaimed.h"
 #include "admin/account/account_authors.h"
 #include "admin/account/user_adding.h"
+#include "admin/account/user_rename.h"
+#include "admin/operations/accounts/rename_changes.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/queue/queue-private.h"
@@ -333,6 +335,13 @@ int ph_op_user_rename(struct ph_operation *op)
                                    : result;
         }
         result = PH_OK;
+    }
+    const bool is_dry = ph_op_flag(op, "dry-run");
+    ph_op_add_notice(op, is_dry ? "Dry run; nothing was changed." : NULL);
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    result = result == PH_OK ? ph_op_report_rename(op, from, to) : result;
+    if (result == PH_OK && is_dry) {
+        return ph_user_rename_check(op->admin, from, to, op->err);
     }
     /* A local alias would hide the directory entry that has the old address now. */
     const bool keeps_old_address = !is_in_directory && !ph_op_flag(op, "no-alias");

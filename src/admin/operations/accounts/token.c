@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who may use the admin API, or a user's mail by JMAP. */
+#include "account/customers.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/time_range.h"
@@ -62,8 +63,10 @@ int ph_op_token_revoke(struct ph_operation *op)
 
 static int each_token(const struct ph_admin_token_row *row, void *ctx)
 {
+    struct ph_operation *op = ctx;
     struct ph_bytes scopes = row->scopes;
-    const struct ph_bytes domains = ph_token_split_domains(&scopes);
+    const struct ph_bytes domains =
+        ph_customer_domains(op->admin->accounts, ph_token_split_domains(&scopes), &op->arena);
     return ph_op_item(ctx,
                       json_pack("{s:o, s:o, s:o, s:o, s:o}", "name", ph_op_string(row->name), "scopes",
                                 ph_op_string(scopes), "created", ph_op_date(row->created_ms), "expires",

@@ -8,6 +8,7 @@
 #include "auth/password/user_import.h"
 #include "account/account_state.h"
 #include "account/address.h"
+#include "account/customers.h"
 #include "account/domain_settings.h"
 #include "admin/account/user_adding.h"
 #include "admin/operations/accounts/account_list-private.h"
@@ -360,12 +361,12 @@ static int report(struct ph_operation *op, struct user *user)
                       ph_op_outcome(user->entry, user->is_changed ? outcome : "unchanged", user->warning));
 }
 
-/* Gives the new USER a place within the limit of their domain. A domain's users are counted once for each batch. */
+/* Gives the new USER a place within the limit of their domain. A customer's users are counted once for each batch. */
 static int take_place(const struct batch *batch, struct user *user)
 {
     struct ph_accounts *accounts = batch->op->admin->accounts;
     const struct ph_bytes domain = ph_domain_of(user->row.name);
-    const char *key = ph_arena_strdup(&user->arena, domain);
+    const char *key = ph_arena_strdup(&user->arena, ph_customer_of(accounts, domain, &user->arena));
     const json_t *known = json_object_get(batch->free_places, key);
     uint64_t count = (uint64_t)json_integer_value(known);
     const int result =

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The domains that are at or near their user limit or total quota. Without such a domain, nothing is read. */
+/* The domains that are at or near their user limit or total quota, or half renamed. Without such a domain, nothing is read. */
+#include "account/customers.h"
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
+#include "admin/account/domain_move.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/server/attention-private.h"
 #include "mailbox/user/quota_total.h"
@@ -30,8 +32,19 @@ static void add_item(struct ph_attention *attention, const char *kind, enum ph_s
                                                 ph_arena_printf(arena, "#/domains/%s", domain), domain});
 }
 
-static void check_users(struct ph_attention *attention, const char *domain, uint64_t count)
+static struct ph_bytes customer_domains(struct ph_attention *attention, const char *domain)
 {
+    return ph_customer_domains(attention->op->admin->accounts, ph_bytes_str(domain), &attention->op->arena);
+}
+
+/* LIMITED has the users of each domain. */
+static void check_users(struct ph_attention *attention, const char *domain, const json_t *limited)
+{
+    uint64_t count = 0;
+    for (struct ph_bytes rest = customer_domains(attention, domain); rest.len > 0;) {
+        const struct ph_bytes one = ph_bytes_next_word(&rest);
+        count += json_array_size(json_object_getn(limited, (const char *)one.ptr, one.len));
+    }
     const uint64_t limit = limit_of(attention, domain, PH_DOMAIN_USER_LIMIT);
     if (limit == PH_DOMAIN_UNSET || count * 100 / NEAR_PERCENT < limit) {
         return;
@@ -85,6 +98,22 @@ static int check_quotas(struct ph_attention *attention, json_t *limited, struct 
     return result;
 }
 
+static void check_rename(struct ph_attention *attention, const char *domain)
+{
+    struct ph_arena *arena = &attention->op->arena;
+    const char *to = ph_arena_strdup(
+        arena, ph_domain_moving_to(attention->op->admin->accounts, ph_bytes_str(domain), arena));
+    if (to[0] != '\0') {
+        ph_attention_add(
+            attention,
+            (struct ph_attention_item){
+                "domain-rename", PH_SEVERITY_WARNING,
+                ph_arena_printf(arena, "the rename of %s to %s is running, or was interrupted", domain, to),
+                ph_arena_printf(arena, "posthouse domain rename %s %s", domain, to),
+                ph_arena_printf(arena, "#/domains/%s", domain), domain});
+    }
+}
+
 void ph_attention_of_limits(struct ph_attention *attention)
 {
     json_t *domains = attention->domains;
@@ -93,9 +122,13 @@ void ph_attention_of_limits(struct ph_attention *attention)
     struct ph_error err = {0};
     for (void *at = json_object_iter(domains); at != NULL; at = json_object_iter_next(domains, at)) {
         const char *domain = json_object_iter_key(at);
+        check_rename(attention, domain);
         if (has_quota(attention, domain) ||
             limit_of(attention, domain, PH_DOMAIN_USER_LIMIT) != PH_DOMAIN_UNSET) {
-            json_object_set_new(limited, domain, json_array());
+            for (struct ph_bytes rest = customer_domains(attention, domain); rest.len > 0;) {
+                const struct ph_bytes one = ph_bytes_next_word(&rest);
+                json_object_setn_new(limited, (const char *)one.ptr, one.len, json_array());
+            }
             last = domain;
         }
     }
@@ -107,7 +140,7 @@ void ph_attention_of_limits(struct ph_attention *attention)
                                     ph_op_group_user, limited, &err);
     for (void *at = json_object_iter(limited); result == PH_OK && at != NULL;
          at = json_object_iter_next(limited, at)) {
-        check_users(attention, json_object_iter_key(at), json_array_size(json_object_iter_value(at)));
+        check_users(attention, json_object_iter_key(at), limited);
     }
     result = result == PH_OK ? check_quotas(attention, limited, &err) : result;
     if (result != PH_OK) {

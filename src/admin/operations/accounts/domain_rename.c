@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `domain rename`. Everything is checked first. Both domains then get one customer, which gives the new one the roles, tokens,
+ * isolation and limits of the old one, and lets the users send from their old addresses. Each user moves by `user rename`.
+ * The state PH_DOMAIN_MOVING_TO lets a repeated command continue, although the new domain is no longer empty.
+ */
+#include "account/address.h"
+#include "account/customers.h"
+#include "account/directory/directory.h"
+#include "account/domain_settings.h"
+#include "account/mapping/james_mappings.h"
+#include "account/unclaimed.h"
+#include "account/user_move.h"
+#include "admin/account/account_data.h"
+#include "admin/account/domain_move.h"
+#include "admin/operations/accounts/customer.h"
+#include "admin/operations/accounts/domain.h"
+#include "admin/operations/accounts/rename_changes.h"
+#include "admin/operations/policy/rules.h"
+#include "auth/password/user_password.h"
+#include "base/array.h"
+#include "mailauth/keys.h"
+#include "store/account/domain.h"
+
+struct renaming {
+    struct ph_operation *op;
+    struct ph_accounts *accounts;
+    struct ph_domain_move move;
+    PH_ARRAY(struct ph_bytes) users;
+    bool is_resumed;
+    bool has_target; /* the new domain exists */
+    bool is_done;
+    size_t mappings; /* of the old domain that have not moved; not counted after an interruption */
+};
+
+static const char *text_of(const struct renaming *r, struct ph_bytes text)
+{
+    return ph_arena_strdup(&r->op->arena, text);
+}
+
+static struct ph_bytes new_name(const struct renaming *r, struct ph_bytes user)
+{
+    return ph_address_join(ph_bytes_first(user, user.len - r->move.from.len - 1), r->move.to, &r->op->arena);
+}
+
+/* ---- Checks ---- */
+
+static int add_user(struct ph_bytes user, void *ctx)
+{
+    struct renaming *r = ctx;
+    if (!ph_account_state_get(ph_accounts_states(r->accounts), PH_ACCOUNT_MOVING_TO, user, NULL, NULL)) {
+        ph_array_push(&r->users, ph_arena_bytes(&r->op->arena, user));
+    }
+    return PH_OK;
+}
+
+/* The rename of a user can be interrupted after the old row is gone. */
+static void add_moving_user(struct ph_bytes user, struct ph_bytes to, void *ctx)
+{
+    struct renaming *r = ctx;
+    (void)to;
+    if (ph_bytes_eq(ph_domain_of(user), r->move.from)) {
+        ph_array_push(&r->users, ph_arena_bytes(&r->op->arena, user));
+    }
+}
+
+static int list_users(struct renaming *r)
+{
+    r->users.count = 0;
+    ph_account_state_each(ph_accounts_states(r->accounts), PH_ACCOUNT_MOVING_TO, PH_BYTES(""),
+                          add_moving_user, r);
+    return ph_user_list(r->accounts, r->move.from, add_user, r, r->op->err);
+}
+
+static int check_user(const struct renaming *r, struct ph_bytes user)
+{
+    struct ph_operation *op = r->op;
+    struct ph_bytes to = {0};
+    bool is_in_directory = false;
+    if (ph_account_state_get(ph_accounts_states(r->accounts), PH_ACCOUNT_MOVING_TO, user, &op->arena, &to) &&
+        ph_bytes_eq(to, new_name(r, user))) {
+        return PH_OK;
+    }
+    int result = ph_account_check_settled(r->accounts, user, op->err);
+    result = result == PH_OK ? ph_address_canonical(new_name(r, user), &op->arena, &to, op->err) : result;
+    result = result == PH_OK ? ph_user_check_hash_moves(r->accounts, user, op->err) : result;
+    if (result == PH_OK && ph_directory_client(r->accounts) != NULL) {
+        result = ph_user_is_in_directory(r->accounts, user, &is_in_directory, op->err);
+    }
+    if (is_in_directory) {
+        result = ph_fail(op->err, PH_EDENIED, "the user is in the directory: change the address there first");
+    }
+    if (result != PH_OK) {
+        const struct ph_error cause = *op->err;
+        return ph_fail(op->err, result, "%.70s: %.180s", text_of(r, user), cause.text);
+    }
+    return PH_OK;
+}
+
+static int note_user(struct ph_bytes user, void *ctx)
+{
+    (void)user;
+    *(bool *)ctx = true;
+    return PH_OK;
+}
+
+/* The new domain must bring no customer and no administrator of its own, who would gain the old one. */
+static int check_owner(const struct renaming *r)
+{
+    struct ph_operation *op = r->op;
+    if (ph_domains_have_same_customer(r->accounts, r->move.from, r->move.to)) {
+        return PH_OK;
+    }
+    json_t *administrators = json_array();
+    int result = ph_op_list_administrators(op, r->move.to, r->move.from, administrators);
+    if (result == PH_OK && (json_array_size(administrators) > 0 ||
+                            ph_customer_name(r->accounts, r->move.to, &op->arena).len > 0)) {
+        result = ph_fail(op->err, PH_ECONFLICT,
+                         "%.100s has another customer or other administrators: first give both domains "
+                         "to one customer with `domain set --customer`",
+                         text_of(r, r->move.to));
+    }
+    json_decref(administrators);
+    return result;
+}
+
+static int check_target(struct renaming *r)
+{
+    struct ph_operation *op = r->op;
+    bool has_users = false;
+    int result = ph_domain_check_not_moving(r->accounts, r->move.from, op->err);
+    result = result == PH_OK ? ph_domain_check_not_moving(r->accounts, r->move.to, op->err) : result;
+    result = result == PH_OK ? ph_user_list(r->accounts, r->move.to, note_user, &has_users, op->err) : result;
+    result = result == PH_OK
+                 ? ph_domain_check_mappings(r->accounts, r->move.from, r->move.to, &r->mappings, op->err)
+                 : result;
+    if (result != PH_OK || !has_users) {
+        return result;
+    }
+    r->is_done = r->users.count == 0 && r->mappings == 0 &&
+                 ph_domains_have_same_customer(r->accounts, r->move.from, r->move.to);
+    return r->is_done ? PH_OK
+                      : ph_fail(op->err, PH_ECONFLICT,
+                                "%.100s has users: choose another name, or move each user with `user rename`",
+                                text_of(r, r->move.to));
+}
+
+static int read_names(struct renaming *r)
+{
+    struct ph_operation *op = r->op;
+    struct ph_bytes text = {0};
+    int result = ph_account_learn_changes(op->admin, op->err);
+    result = result == PH_OK ? ph_op_domain(op, &r->move.from) : result;
+    result = result == PH_OK ? ph_op_text(op, "new", &text) : result;
+    result = result == PH_OK ? ph_domain_canonical(text, &op->arena, &r->move.to, op->err) : result;
+    if (result == PH_OK && ph_bytes_eq(r->move.from, r->move.to)) {
+        return ph_fail(op->err, PH_EINVALID, "the old and the new name are the same");
+    }
+    return result == PH_OK && ph_accounts_is_shared_with_james(r->accounts)
+               ? ph_fail(op->err, PH_EINVALID, "cannot rename a domain in a keyspace shared with James")
+               : result;
+}
+
+static int check(struct renaming *r)
+{
+    struct ph_operation *op = r->op;
+    int result = read_names(r);
+    if (result != PH_OK) {
+        return result;
+    }
+    r->is_resumed = ph_bytes_eq(ph_domain_moving_to(r->accounts, r->move.from, &op->arena), r->move.to);
+    result = ph_store_domain_check(op->admin->db, r->move.to, op->err);
+    r->has_target = result == PH_OK;
+    result = result == PH_OK || result == PH_ENOTFOUND ? list_users(r) : result;
+    result = result == PH_OK && r->has_target ? check_owner(r) : result;
+    result = result == PH_OK && !r->is_resumed ? check_target(r) : result;
+    for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
+        result = check_user(r, r->users.items[i]);
+    }
+    return result;
+}
+
+/* ---- Renaming ---- */
+
+/* Runs another operation for the same caller, and takes the reference to ARGUMENTS. */
+static int run(const struct renaming *r, const char *operation, json_t *arguments)
+{
+    struct ph_operation *op = r->op;
+    struct ph_admin_request request = *op->request;
+    json_t *answer = NULL;
+    request.operation = operation;
+    request.arguments = arguments;
+    const int result = ph_admin_run(op->admin, &request, op->sink, &answer, op->err);
+    json_decref(answer);
+    json_decref(arguments);
+    return result;
+}
+
+/* Returns the name of the old domain's customer, or for a lone domain a name that no customer has. */
+static struct ph_bytes choose_customer(const struct renaming *r)
+{
+    struct ph_arena *arena = &r->op->arena;
+    struct ph_bytes name = ph_customer_name(r->accounts, r->move.from, arena);
+    if (name.len > 0) {
+        return name;
+    }
+    name = r->move.to;
+    for (unsigned number = 2; ph_customer_members(r->accounts, name, arena).len > 0; number++) {
+        name = ph_bytes_str(ph_arena_printf(arena, "%s-%u", text_of(r, r->move.to), number));
+    }
+    return name;
+}
+
+static int rename_users(struct renaming *r)
+{
+    struct ph_operation *op = r->op;
+    int result = list_users(r);
+    for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
+        const struct ph_bytes user = r->users.items[i];
+        result = run(
+            r, "user rename",
+            json_pack("{s:o, s:o}", "user", ph_op_string(user), "address", ph_op_string(new_name(r, user))));
+        if (result == PH_OK && ph_op_is_time_to_tell(op)) {
+            const struct ph_op_progress progress = {.done = i + 1,
+                                                    .of = r->users.count,
+                                                    .figures =
+                                                        json_pack("{s:I}", "users", (json_int_t)i + 1)};
+            result = ph_op_went_on(op, &progress);
+        }
+    }
+    return result;
+}
+
+static int rename_domain(struct renaming *r, struct ph_bytes customer)
+{
+    struct ph_operation *op = r->op;
+    int result = ph_customer_set(r->accounts, r->move.from, customer, op->err);
+    result = result == PH_OK ? ph_domain_move_begin(&r->move) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    if (!r->has_target ||
+        op->admin->compatibility_level >= 2) { /* from that level on, it also adds a missing DKIM key */
+        result = run(r, "domain add", json_pack("{s:o}", "domain", ph_op_string(r->move.to)));
+    }
+    result = result == PH_OK ? ph_op_customer_join(op, r->move.to, customer) : result;
+    result = result == PH_OK ? ph_domain_move_prepare(&r->move) : result;
+    result = result == PH_OK ? rename_users(r) : result;
+    result = result == PH_OK ? ph_domain_move_finish(&r->move) : result;
+    if (result != PH_OK) {
+        const struct ph_error cause = *op->err;
+        return ph_fail(op->err, result, "repeat `domain rename` to complete it: %.200s", cause.text);
+    }
+    return PH_OK;
+}
+
+/* ---- What is left to do ---- */
+
+static bool has_key(const struct renaming *r, struct ph_bytes domain)
+{
+    struct ph_dkim_keys keys;
+    struct ph_error ignored = {0};
+    const bool has_any =
+        ph_dkim_keys_read(r->op->admin->db, domain, &keys, &ignored) == PH_OK && keys.count > 0;
+    ph_dkim_keys_fini(&keys);
+    return has_any;
+}
+
+static void advise(const struct renaming *r)
+{
+    struct ph_operation *op = r->op;
+    const char *from = text_of(r, r->move.from);
+    const char *to = text_of(r, r->move.to);
+    const char *default_domain = ph_accounts_options(r->accounts)->default_domain;
+    const bool gets_key = ph_op_flag(op, "dry-run") && op->admin->compatibility_level >= 2;
+    ph_op_add_notice(
+        op,
+        ph_arena_printf(
+            &op->arena,
+            "DKIM keys do not move. Publish the records that `posthouse dns %s` prints, and check them with `posthouse domain check %s`.\n"
+            "Keep the records of %s for as long as its addresses are in use. Users log in with their new addresses.",
+            to, to, from));
+    if (!gets_key && has_key(r, r->move.from) && !has_key(r, r->move.to)) {
+        ph_op_warn(
+            op, ph_arena_printf(&op->arena, "%s has no DKIM key: run `posthouse dkim generate %s`", to, to));
+    }
+    if (default_domain != NULL && strcmp(default_domain, from) == 0) {
+        ph_op_warn(op, "logins without a domain fail until you change auth.default_domain and restart");
+    }
+}
+
+static int report_and_rename(struct renaming *r)
+{
+    struct ph_operation *op = r->op;
+    const bool is_dry = ph_op_flag(op, "dry-run");
+    const struct ph_bytes customer = choose_customer(r);
+    const char *from = text_of(r, r->move.from);
+    const char *to = text_of(r, r->move.to);
+    json_object_update_new(op->result, json_pack("{s:I, s:o}", "users", (json_int_t)r->users.count,
+                                                 "customer", ph_op_string(customer)));
+    if (r->is_done) {
+        ph_op_add_notice(
+            op, ph_arena_printf(&op->arena,
+                                "Nothing to move: %s has no users, and no alias that does not lead to %s.",
+                                from, to));
+        return PH_OK;
+    }
+    ph_op_add_notice(op, is_dry ? "Dry run; nothing was changed." : NULL);
+    ph_op_add_notice(
+        op,
+        ph_arena_printf(
+            &op->arena,
+            "%s %s to %s, with its addresses, rules and users: %zu.\nThe old addresses are aliases, and both domains belong to the customer %s.",
+            is_dry ? "This moves" : "Moved", from, to, r->users.count, text_of(r, customer)));
+    int result = ph_op_report_rename(op, ph_address_join(PH_BYTES(""), r->move.from, &op->arena),
+                                     ph_address_join(PH_BYTES(""), r->move.to, &op->arena));
+    result = result == PH_OK && !is_dry ? rename_domain(r, customer) : result;
+    if (result == PH_OK) {
+        advise(r);
+    }
+    return result;
+}
+
+int ph_op_domain_rename(struct ph_operation *op)
+{
+    struct renaming r = {.op = op, .accounts = op->admin->accounts, .move.job = ph_op_rule_job(op)};
+    int result = check(&r);
+    result = result == PH_OK && !op->is_rehearsal ? report_and_rename(&r) : result;
+    ph_array_fini(&r.users);
+    return result;
+}

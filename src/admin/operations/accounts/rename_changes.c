@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What names an account follows it. What names its address or its domain does not, so a rule of that kind ends unless the new name has
+ * an equal one. The rules that begin are found the same way, with the two names exchanged.
+ *
+ * A domain takes its rules along. Only those end that name it as a sender, and only those begin that the new name has already.
+ */
+#include "admin/operations/accounts/rename_changes.h"
+
+#include <stdlib.h>
+
+#include "account/address.h"
+#include "account/customers.h"
+#include "account/domain_settings.h"
+#include "account/holds.h"
+#include "admin/operations/accounts/customer.h"
+#include "admin/operations/permission.h"
+#include "admin/operations/policy/rules.h"
+#include "auth/grant.h"
+#include "delivery/policy/retention.h"
+
+static const char *text_of(struct ph_operation *op, struct ph_bytes text)
+{
+    return ph_arena_strdup(&op->arena, text);
+}
+
+/* ---- Texts ---- */
+
+void ph_op_add_notice(struct ph_operation *op, const char *line)
+{
+    const char *earlier = json_string_value(json_object_get(op->result, "notice"));
+    if (line != NULL) {
+        line = earlier == NULL ? line : ph_arena_printf(&op->arena, "%s\n%s", earlier, line);
+        json_object_set_new(op->result, "notice", ph_op_string(ph_bytes_str(line)));
+    }
+}
+
+void ph_op_add_text(json_t *texts, const char *text)
+{
+    json_array_append_new(texts, ph_op_string(ph_bytes_str(text)));
+}
+
+static int compare_texts(const void *one, const void *other)
+{
+    return strcmp(*(const char *const *)one, *(const char *const *)other);
+}
+
+void ph_op_put_list(struct ph_operation *op, const char *key, const char *heading, const json_t *texts)
+{
+    const size_t count = json_array_size(texts);
+    const char **sorted = ph_arena_alloc(&op->arena, (count + 1) * sizeof *sorted);
+    struct ph_buf lines = PH_BUF(SIZE_MAX);
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        sorted[i] = json_string_value(json_array_get(texts, i));
+    }
+    qsort((void *)sorted, count, sizeof *sorted, compare_texts);
+    ph_buf_str(&lines, heading);
+    for (size_t i = 0; i < count; i++) {
+        ph_op_add_text(list, sorted[i]);
+        ph_buf_printf(&lines, "\n  %s", sorted[i]);
+    }
+    json_object_set_new(op->result, key, list);
+    ph_op_add_notice(op, count > 0 ? ph_buf_cstr(&lines) : NULL);
+    ph_buf_fini(&lines);
+}
+
+static bool is_domain_setting(const struct ph_rule_type *type, const struct ph_rule *rule)
+{
+    return type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key);
+}
+
+const char *ph_op_describe_rule(struct ph_operation *op, const struct ph_rule_type *type,
+                                const struct ph_rule *rule)
+{
+    const struct ph_rule_job job = ph_op_rule_job(op);
+    const char *text = is_domain_setting(type, rule) ? "domain" : type->command;
+    for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
+        if (type->fields[part].name != NULL) {
+            text = ph_arena_printf(&op->arena, "%s %s", text,
+                                   text_of(op, ph_rule_name_of(&job, ph_rule_term(rule, part))));
+        }
+    }
+    return text;
+}
+
+/* ---- What applies to one name and not to the other ---- */
+
+struct comparison {
+    struct ph_operation *op;
+    struct ph_bytes name;
+    struct ph_bytes other;
+    bool is_ending; /* NAME is the old one */
+    json_t *texts;
+};
+
+static bool is_of_domain(const struct comparison *c)
+{
+    return c->name.ptr[0] == '@';
+}
+
+static void note_rule(const struct comparison *c, const struct ph_rule_type *type, const struct ph_rule *rule)
+{
+    struct ph_operation *op = c->op;
+    const struct ph_bytes owner =
+        ph_term_name(op->admin->accounts, ph_rule_owner(type->kind, rule), &op->arena);
+    if (ph_op_covers(op->request, owner)) {
+        ph_op_add_text(c->texts, ph_op_describe_rule(op, type, rule));
+    }
+}
+
+/* Notes RULE, whose PART names NAME, unless there is one with TERM in its place. With IS_REPLACED, that may have another value. */
+static void compare_rule(const struct comparison *c, const struct ph_rule_type *type,
+                         const struct ph_rule *rule, unsigned part, struct ph_bytes term, bool is_replaced)
+{
+    const struct ph_bytes value =
+        ph_rule_get(c->op->admin->accounts, type->kind, part == PH_RULE_SUBJECT ? term : rule->subject,
+                    part == PH_RULE_KEY ? term : rule->key, &c->op->arena);
+    if (is_replaced ? value.len == 0 : !ph_bytes_eq(value, rule->value)) {
+        note_rule(c, type, rule);
+    }
+}
+
+/* The route of a domain takes no mail of its users, and no user can move between domains that are isolated from each other. */
+static void compare_user_rules(const struct comparison *c, const struct ph_rule_type *type, unsigned part)
+{
+    const struct ph_rule_job job = ph_op_rule_job(c->op);
+    const bool is_copied = c->is_ending && (type->fields[part].events & PH_ACCOUNT_RENAME_FIRST) != 0;
+    for (const struct ph_rule *rule = ph_rules_with(&job, type->kind, part, c->name);
+         rule != NULL && !is_copied; rule = rule->next) {
+        compare_rule(c, type, rule, part, c->other, false);
+    }
+    for (const struct ph_rule *rule = ph_rules_with(&job, type->kind, part, ph_term_domain(c->name));
+         rule != NULL && type->kind != PH_RULE_ROUTE; rule = rule->next) {
+        if (!ph_bytes_eq(rule->key, PH_BYTES("isolation"))) {
+            compare_rule(c, type, rule, part, ph_term_domain(c->other), false);
+        }
+    }
+}
+
+static void compare_domain_rules(const struct comparison *c, const struct ph_rule_type *type, unsigned part)
+{
+    struct ph_operation *op = c->op;
+    const bool is_moved = (type->fields[part].forms & PH_FORM_FOREIGN) == 0;
+    for (const struct ph_rule *rule = ph_rules_of(op->admin->accounts, type->kind, PH_BYTES(""), &op->arena);
+         rule != NULL && !(is_moved && c->is_ending); rule = rule->next) {
+        const struct ph_bytes term = ph_rule_term(rule, part);
+        if (!ph_bytes_starts(term, PH_BYTES("u:")) && ph_bytes_eq(ph_term_domain(term), c->name) &&
+            !is_domain_setting(type, rule)) {
+            const struct ph_bytes local = ph_bytes_first(term, term.len - c->name.len);
+            compare_rule(c, type, rule, part, ph_address_join(local, ph_domain_of(c->other), &op->arena),
+                         is_moved);
+        }
+    }
+}
+
+/* Reports whether no rule of the domain of NAME takes the place of the site's RULE. */
+static bool is_in_force(struct ph_operation *op, enum ph_account_state kind, const struct ph_rule *rule,
+                        struct ph_bytes name)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    const struct ph_bytes domain = ph_term_domain(name);
+    if (kind == PH_RULE_RETENTION) {
+        return ph_rule_get(accounts, kind, domain, rule->key, &op->arena).len == 0 &&
+               ph_rule_get(accounts, kind, domain, PH_BYTES(PH_RETENTION_PREFIX PH_RETENTION_ALL), &op->arena)
+                       .len == 0;
+    }
+    for (unsigned setting = 0; setting < PH_SETTING_COUNT; setting++) {
+        if (ph_bytes_eq(rule->key, ph_bytes_str(ph_settings[setting].name))) {
+            return ph_bytes_eq(ph_policy_get(accounts, setting, PH_BYTES(""), name, &op->arena), rule->value);
+        }
+    }
+    return true;
+}
+
+static void compare_site_rules(const struct comparison *c, enum ph_account_state kind)
+{
+    struct ph_operation *op = c->op;
+    for (const struct ph_rule *rule =
+             ph_rules_of(op->admin->accounts, kind, PH_BYTES(PH_RULE_SITE), &op->arena);
+         rule != NULL; rule = rule->next) {
+        if (is_in_force(op, kind, rule, c->name) && !is_in_force(op, kind, rule, c->other)) {
+            note_rule(c, ph_rule_type_of(kind), rule);
+        }
+    }
+}
+
+/* USER is the old name, whose own limit takes the place of the domain's. */
+static int compare_quotas(const struct comparison *c, struct ph_bytes user)
+{
+    struct ph_operation *op = c->op;
+    const struct ph_bytes names[] = {c->name, c->other};
+    struct ph_quota_limits limits[2][PH_QUOTA_SCOPE_COUNT] = {0};
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < 2; i++) {
+        result = ph_store_quota_limits_get(op->admin->db, names[i], limits[i], op->err);
+    }
+    const struct ph_quota_limits *own = &limits[ph_bytes_eq(user, c->name) ? 0 : 1][PH_QUOTA_USER];
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        const unsigned scope = limits[0][PH_QUOTA_DOMAIN].is_set[type] ? PH_QUOTA_DOMAIN : PH_QUOTA_GLOBAL;
+        const struct ph_quota_limits *one = &limits[0][scope];
+        const struct ph_quota_limits *other =
+            &limits[1][limits[1][PH_QUOTA_DOMAIN].is_set[type] ? PH_QUOTA_DOMAIN : PH_QUOTA_GLOBAL];
+        const bool is_replaced = is_of_domain(c) && limits[1][PH_QUOTA_DOMAIN].is_set[type];
+        if (one->is_set[type] && !own->is_set[type] && !is_replaced &&
+            (!other->is_set[type] || other->max[type] != one->max[type])) {
+            const char *max = one->max[type] == PH_QUOTA_UNLIMITED
+                                  ? "none"
+                                  : ph_arena_printf(&op->arena, "%llu", (unsigned long long)one->max[type]);
+            ph_op_add_text(
+                c->texts,
+                ph_arena_printf(&op->arena, "quota %s %s %s",
+                                scope == PH_QUOTA_GLOBAL ? "all" : text_of(op, ph_domain_of(c->name)),
+                                type == PH_QUOTA_OCTETS ? "bytes" : "messages", max));
+        }
+    }
+    return result;
+}
+
+/* The holds of the old domain follow the account. */
+static int compare_domains(const struct comparison *c)
+{
+    struct ph_operation *op = c->op;
+    struct ph_accounts *accounts = op->admin->accounts;
+    const struct ph_bytes domain = ph_domain_of(c->name);
+    const struct ph_bytes other = ph_domain_of(c->other);
+    for (const struct ph_legal_hold *hold = ph_holds_of(accounts, domain, &op->arena);
+         hold != NULL && !c->is_ending; hold = hold->next) {
+        if (!ph_holds_has_domain(accounts, other, hold->id)) {
+            ph_op_add_text(c->texts, ph_arena_printf(&op->arena, "hold %s %s", text_of(op, domain),
+                                                     text_of(op, hold->id)));
+        }
+    }
+    if (ph_domain_is_suspended(accounts, domain) && !ph_domain_is_suspended(accounts, other)) {
+        ph_op_add_text(c->texts, ph_arena_printf(&op->arena, "suspension of %s", text_of(op, domain)));
+    }
+    const int result = compare_quotas(c, c->is_ending ? c->name : c->other);
+    if (result != PH_OK || is_of_domain(c)) {
+        return result;
+    }
+    compare_site_rules(c, PH_RULE_SETTING);
+    compare_site_rules(c, PH_RULE_RETENTION);
+    return ph_grant_is_limited(op->request->grant) || ph_domains_have_same_customer(accounts, domain, other)
+               ? PH_OK
+               : ph_op_list_administrators(op, domain, other, c->texts);
+}
+
+static int compare(const struct comparison *c)
+{
+    for (const struct ph_rule_type *type = ph_rule_types; type < ph_rule_types + PH_RULE_TYPE_COUNT; type++) {
+        for (unsigned part = PH_RULE_SUBJECT; part <= PH_RULE_KEY; part++) {
+            (is_of_domain(c) ? compare_domain_rules : compare_user_rules)(c, type, part);
+        }
+    }
+    const bool keeps_domain =
+        ph_bytes_eq(ph_domain_of(c->name), ph_domain_of(c->other)) || (is_of_domain(c) && c->is_ending);
+    return keeps_domain ? PH_OK : compare_domains(c);
+}
+
+int ph_op_report_rename(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to)
+{
+    const struct comparison ending = {op, from, to, true, json_array()};
+    const struct comparison beginning = {op, to, from, false, json_array()};
+    int result = compare(&ending);
+    result = result == PH_OK ? compare(&beginning) : result;
+    ph_op_put_list(op, "ending", "These end with the rename:", ending.texts);
+    ph_op_put_list(op, "beginning", "These begin with the rename:", beginning.texts);
+    if (ph_op_flag(op, "dry-run") && json_array_size(ending.texts) + json_array_size(beginning.texts) == 0) {
+        ph_op_add_notice(op, "No rule ends or begins.");
+    }
+    json_decref(ending.texts);
+    json_decref(beginning.texts);
+    return result;
+}

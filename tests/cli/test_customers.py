@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Customers with several domains, `domain rename`, and the rules that a rename ends and begins."""
+
+import contextlib
+import json
+import sqlite3
+
+import pytest
+
+from support import domain_rename
+from support.delegation import client
+from support.domain_rename import NEW, OLD, fields, run_all
+from support.hosting import OUTSIDE, customer, others, sized
+from support.site import DOMAIN, PASSWORD, STRANGER, Site
+
+pytestmark = pytest.mark.asan
+
+
+@pytest.fixture
+def site():
+    with contextlib.ExitStack() as stack:
+        yield Site(stack, protocols=("smtp", "admin"))
+
+
+def code(site, *words):
+    return site.server.cli(*words, check=False).returncode
+
+
+def give(site, name, *domains):
+    for domain in domains:
+        site.run("domain", "set", domain, "--customer", name)
+
+
+def test_the_domains_of_a_customer_are_isolated_together(site):
+    [ann], [amy], [bob] = customer(site, "a.example", "ann"), customer(site, "a2.example", "amy"), customer(site, "acme", "bob")
+    site.server.domain_add("alias.example")
+    site.server.alias_add("@alias.example", "@a.example")
+    assert b"cannot send as its alias alias.example" in site.server.cli("domain", "set", "all", "--isolation", "on").stderr
+    assert site.submit(ann, OUTSIDE, "hello", sender="ann@alias.example") == 550
+    assert "is a domain, not a customer" in site.refusal("domain", "set", "a2.example", "--customer", "a.example")
+    for words in (["a.example", "--customer", ""], ["a.example", "--customer", "A b"], ["all", "--customer", "one"]):
+        assert code(site, "domain", "set", *words) == 65, words
+    give(site, "one", "a.example", "a2.example", "alias.example")
+    assert site.submit(ann, OUTSIDE, "hello", sender="ann@alias.example") == 250
+    site.run("mailbox", "grant", ann, "INBOX", amy, "lr")
+    assert others(site.server, amy) == [ann]
+
+    # A lone domain with the customer's name is another customer.
+    [cy] = customer(site, "one", "cy")
+    for stranger in (bob, cy):
+        assert "are isolated" in site.refusal("mailbox", "grant", ann, "INBOX", stranger, "lr")
+    assert client(site.server, "one", domains=["one"]).get("/domains") == ["one"]
+
+    site.run("domain", "set", "all", "--isolation", "off")
+    site.run("domain", "set", "a.example", "--isolation", "on")
+    give(site, "none", "a2.example")
+    assert others(site.server, amy) == [] and site.json("domain", "show", "a2.example")["isolated"]
+
+
+def test_a_customer_has_one_user_limit_and_one_total_quota(site):
+    [ann], [amy] = customer(site, "a.example", "ann"), customer(site, "a2.example", "amy")
+
+    def send(recipient):
+        return site.send(STRANGER, [recipient], sized(30000))[:3]
+
+    site.run("domain", "set", "a.example", "--customer", "one", "--total-bytes", "100K", "--user-limit", "3")
+    assert [send(user) for user in (ann, ann, amy, ann)] == ["250"] * 4
+    give(site, "one", "a2.example")
+    assert send(amy) == "452"
+    site.run("domain", "set", "a2.example", "--total-bytes", "160K")
+    assert [send(user) for user in (ann, amy, ann)] == ["250", "452", "452"]
+    (site.backups / "users").write_text("".join(f"new@{domain}:{{PLAIN}}{PASSWORD}\n" for domain in ("a.example", "a2.example")))
+    assert "user limit of 3" in site.refusal("user", "import", site.backups / "users", "--format", "passwd")
+    site.run("user", "rename", amy, "amy@a.example")
+    shown = site.json("domain", "show", "a2.example")
+    assert [shown[key] for key in ("customer", "users", "customer_users", "customer_messages")] == ["one", 0, 3, 5]
+    assert shown in site.json("domain", "list", "--totals")
+    assert "a2.example has reached its user limit: 3 of 3" in site.run("attention", "a2.example")
+    site.run("user", "rename", ann, "ann@a2.example")
+    site.run("domain", "set", "a2.example", "--customer", "none", "--force")
+    assert [send(user) for user in ("ann@a2.example", "ann@a2.example", "amy@a.example")] == ["250", "452", "250"]
+
+
+def test_administrators_stay_with_their_customer(site):
+    [ann], [amy], [bob] = customer(site, "a.example", "ann"), customer(site, "a2.example", "amy"), customer(site, "b.example", "bob")
+    give(site, "one", "a.example")
+    give(site, "two", "b.example")
+    first, second = (client(site.server, domain, domains=[domain]) for domain in ("a2.example", "b.example"))
+    assert "token a2.example" in site.refusal("domain", "set", "a2.example", "--customer", "one")
+    assert site.json("domain", "set", "a2.example", "--customer", "one", "--force")["widening"] == ["token a2.example"]
+    assert first.get("/users") == [{"username": ann}, {"username": amy}]
+    for caller in (first, client(site.server, "accounts", "accounts")):
+        assert caller.status("PUT", "/domains/a.example/settings", {"customer": "two"}) == 403
+        assert caller is not first or caller.status("POST", "/domains/a.example/rename/c.example") == 403
+    run_all(site, f"""
+        admin add {ann} --role administrator --domain a2.example
+        admin add {amy} --role auditor --domain a.example
+        admin add {bob} --role auditor --domain b.example
+        policy set a.example journal {amy}
+        alias add info@a2.example {ann}
+    """)
+
+    move = ("domain", "set", "a2.example", "--customer", "two")
+    assert "still has links" in site.refusal(*move)
+    preview = site.json(*move, "--dry-run")
+    assert preview["links"] == [f"alias info@a2.example to {ann}", f"policy a.example journal {amy}"]
+    assert preview["losing"] == [f"administrator {ann}", f"auditor {amy}", "token a2.example"]
+    assert preview["gaining"] == [f"auditor {bob}", "token b.example"]
+    run_all(site, f"policy unset a.example journal\nalias remove info@a2.example {ann}")
+    site.run(*move)
+    assert (first.get("/domains"), second.get("/domains")) == (["a.example"], ["a2.example", "b.example"])
+    assert fields(site, "admin", "user", "domains") == [(ann, "a.example"), (bob, "a2.example,b.example")]
+
+    site.run("domain", "remove", "b.example", "--with-users", "--yes")
+    site.server.domain_add("b.example")
+    assert second.get("/domains") == ["a2.example"] and site.json("domain", "show", "b.example")["customer"] is None
+    give(site, "one", "a2.example")
+    give(site, "two", "b.example")
+    assert second.status("GET", "/domains") == 401
+
+
+def test_a_domain_moves_whole_and_back(site):
+    domain_rename.check_a_domain_moves_whole(site)
+    site.run("domain", "rename", NEW, OLD)
+    assert fields(site, "poster", "group", "who") == [(f"team@{OLD}", OLD)]
+    assert {target for address, target in fields(site, "alias", "address", "target") if NEW in address} == {
+        f"{name}@{OLD}" for name in ("ann", "team", "archive", "info", "")}
+    site.run("domain", "remove", NEW)
+    assert site.receive(f"ann@{OLD}", "back") == 250 and fields(site, "token", "domains") == [(OLD,)]
+
+
+def change_store(site, *statements):
+    site.server.stop()
+    with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as db:
+        for statement in statements:
+            db.execute(statement)
+    site.server.start()
+
+
+@pytest.mark.long
+def test_an_interrupted_rename_keeps_the_rules_and_is_completed_by_repeating_it(site):
+    hold = domain_rename.furnish(site)
+    for event, condition in [("INSERT ON domains", "1"), ("INSERT ON annotation", "new.key LIKE 'S/%'"), ("DELETE ON user", "1"),
+                             ("DELETE ON annotation", "old.key LIKE 'm/%'"), ("DELETE ON rrt", "old.mapping LIKE 'group:friend%'"),
+                             ("DELETE ON annotation", "old.key LIKE 'P/%'")]:  # fmt: skip
+        change_store(site, "DROP TRIGGER IF EXISTS interrupt",
+                     f"CREATE TRIGGER interrupt BEFORE {event} WHEN {condition} BEGIN SELECT abs(-9223372036854775807 - 1); END")
+        assert "repeat `domain rename`" in site.refusal("domain", "rename", OLD, NEW), (event, condition)
+        assert site.receive(f"team@{OLD}") in (451, 550)
+    assert f"posthouse domain rename {OLD} {NEW}" in site.run("attention")
+    assert code(site, "domain", "rename", NEW, "x.example") == code(site, "domain", "set", OLD, "--customer", "none") == 75
+    change_store(site, "DROP TRIGGER interrupt")
+    site.run("task", "await", site.run("task", "submit", "domain", "rename", OLD, NEW).strip())
+    assert "domain rename" not in site.run("attention")
+    domain_rename.check_moved(site, hold)
+
+
+def test_the_new_domain_must_be_free(site):
+    [ann], [bob] = customer(site, OLD, "ann"), customer(site, "used.example", "bob")
+    site.server.domain_add(NEW)
+    assert "has users" in site.refusal("domain", "rename", OLD, "used.example")
+    assert [code(site, "domain", "rename", *names) for names in ((OLD, OLD), (OLD, "a b"), ("none.example", NEW))] == [65, 65, 67]
+    for change, undo, reason in [(f"alias add ann@{NEW} {bob}", f"alias remove ann@{NEW} {bob}", "alias of another address"),
+                                 (f"token create new --domain {NEW}", "token revoke new", "other administrators"),
+                                 (f"domain set {NEW} --customer two", f"domain set {NEW} --customer none", "another customer")]:
+        run_all(site, change)
+        assert reason in site.refusal("domain", "rename", OLD, NEW)
+        run_all(site, undo)
+    run_all(site, f"alias add @{NEW} @{OLD}\npolicy set {NEW} spam tag\nsender block {OLD} --user {bob}\ndkim generate {OLD}")
+    run_all(site, f"domain suspend {OLD}")
+    status, text = client(site.server, "host").send("POST", f"/domains/{OLD}/rename/{NEW}")
+    result = json.loads(text)
+    assert (status, result["ending"], result["beginning"]) == (200, [f"sender {OLD} {bob} block"], [f"policy {NEW} spam tag"])
+    assert f"dkim generate {NEW}" in result["warning"] and site.json("domain", "show", NEW)["suspended"]
+    assert fields(site, "alias", "address", "target") == [(ann, f"ann@{NEW}")]
+
+
+def test_a_users_rename_names_the_rules_that_end_and_begin(site):
+    [ann], [bob] = customer(site, OLD, "ann"), customer(site, NEW, "bob")
+    moved = f"ann@{NEW}"
+    site.add(f"zoe@{DOMAIN}")
+    run_all(site, f"""
+        alias add --type group team@{OLD} {ann}
+        poster add team@{OLD} {OLD}
+        policy set {OLD} outside-forwarding deny
+        policy set all limit-per-day 100
+        policy set {OLD} limit-per-day 500
+        policy set {OLD} spam tag
+        policy set {NEW} spam tag
+        policy set {NEW} journal {bob}
+        sender block spam.example --domain {OLD}
+        sender block {ann} --user zoe@{DOMAIN}
+        quota set {OLD} --bytes 1M
+        admin add {bob} --role auditor --domain {OLD}
+    """)
+    hold = site.json("hold", "add", NEW, "--reason", "a lawsuit")["id"]
+    ending = [f"policy {OLD} limit-per-day 500", f"policy {OLD} outside-forwarding deny", f"poster team@{OLD} {OLD}",
+              f"quota {OLD} bytes 1048576", f"sender spam.example {OLD} block"]  # fmt: skip
+    beginning = [f"hold {NEW} {hold}", f"policy {NEW} journal {bob}"]
+    caller = client(site.server, "both", domains=[OLD, NEW])
+    seen = json.loads(caller.send("PUT", f"/users/{ann}/rename/{moved}?dryRun")[1])
+    assert (seen["ending"], seen["beginning"]) == (ending, beginning)
+    preview = site.json("user", "rename", ann, moved, "--dry-run")
+    assert preview["ending"] == sorted([*ending, f"auditor {bob}", f"sender {ann} zoe@{DOMAIN} block"])
+    assert preview["beginning"] == sorted([*beginning, "policy all limit-per-day 100"])
+    assert "already exists" in site.refusal("user", "rename", ann, bob, "--dry-run")
+    assert site.json("audit", "--operation", "user rename") == [] and site.json("user", "show", ann)["user"] == ann
+    printed = site.run("user", "rename", ann, moved)
+    assert all(line in printed for line in preview["ending"] + preview["beginning"])
+    assert site.run("user", "rename", moved, f"anna@{NEW}") == ""
