@@ -75,8 +75,7 @@ enum ph_state_effect {
     PH_IS_ANNOUNCED = 1 << 4,  /* it has no row, and only says that other data has changed */
     PH_IS_EVERYWHERE = 1 << 5, /* a change waits for a quorum of every datacenter */
     PH_IS_GUARD = 1 << 6,      /* an older release would ignore it, so its first use locks that release out */
-    PH_STAYS_WITH_DOMAIN =
-        1 << 12, /* `domain rename` does not give it to the new name (admin/account/domain_move.h) */
+    PH_STAYS_WITH_DOMAIN = 1 << 12, /* `domain rename` does not copy it (admin/account/domain_move.h) */
 };
 
 /* What a record does to access. A site restore compares these kinds, and also reports one whose value has changed. */

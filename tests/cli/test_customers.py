@@ -129,6 +129,19 @@ def test_a_domain_moves_whole_and_back(site):
     assert site.receive(f"ann@{OLD}", "back") == 250 and fields(site, "token", "domains") == [(OLD,)]
 
 
+def test_rules_keep_their_authors_in_the_new_domain(site):
+    [ann] = customer(site, OLD, "ann")
+    caller = client(site.server, "own", domains=[OLD])
+    run_all(site, f"alias add --type group team@{OLD} {ann}\nsender block spam.example --domain {OLD}")
+    assert caller.status("PUT", f"/policy/posters/team@{OLD}/{OLD}") < 300
+    assert caller.status("PUT", f"/policy/settings/{OLD}/journal", {"value": f"team@{OLD}"}) < 300
+    site.run("domain", "rename", OLD, NEW)
+    assert fields(site, "poster", "group", "who", "author") == [(f"team@{NEW}", NEW, "customer")]
+    assert fields(site, "policy", "name", "value", "author") == [(name, f"team@{NEW}", "customer") for name in (NEW, OLD)]
+    assert caller.status("DELETE", f"/policy/senders/spam.example?domain={NEW}") == 403
+    assert caller.status("DELETE", f"/policy/settings/{NEW}/journal") == 200
+
+
 def change_store(site, *statements):
     site.server.stop()
     with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as db:

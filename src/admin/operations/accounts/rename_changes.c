@@ -109,14 +109,15 @@ static void note_rule(const struct comparison *c, const struct ph_rule_type *typ
     }
 }
 
-/* Notes RULE, whose PART names NAME, unless there is one with TERM in its place. With IS_REPLACED, that may have another value. */
+/* Notes RULE, whose PART names NAME, unless there is one with TERM in its place. With IS_REPLACED, that may differ. */
 static void compare_rule(const struct comparison *c, const struct ph_rule_type *type,
                          const struct ph_rule *rule, unsigned part, struct ph_bytes term, bool is_replaced)
 {
-    const struct ph_bytes value =
-        ph_rule_get(c->op->admin->accounts, type->kind, part == PH_RULE_SUBJECT ? term : rule->subject,
-                    part == PH_RULE_KEY ? term : rule->key, &c->op->arena);
-    if (is_replaced ? value.len == 0 : !ph_bytes_eq(value, rule->value)) {
+    const struct ph_rule other =
+        ph_rule_find(c->op->admin->accounts, type->kind, part == PH_RULE_SUBJECT ? term : rule->subject,
+                     part == PH_RULE_KEY ? term : rule->key, &c->op->arena);
+    if (is_replaced ? other.value.len == 0
+                    : !ph_bytes_eq(other.value, rule->value) || other.author != rule->author) {
         note_rule(c, type, rule);
     }
 }
@@ -154,6 +155,13 @@ static void compare_domain_rules(const struct comparison *c, const struct ph_rul
     }
 }
 
+static bool is_set_by_site(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes mailboxes)
+{
+    const struct ph_rule rule =
+        ph_rule_find(op->admin->accounts, PH_RULE_RETENTION, domain, mailboxes, &op->arena);
+    return rule.value.len > 0 && rule.author == PH_AUTHOR_SITE;
+}
+
 /* Reports whether no rule of the domain of NAME takes the place of the site's RULE. */
 static bool is_in_force(struct ph_operation *op, enum ph_account_state kind, const struct ph_rule *rule,
                         struct ph_bytes name)
@@ -161,9 +169,8 @@ static bool is_in_force(struct ph_operation *op, enum ph_account_state kind, con
     struct ph_accounts *accounts = op->admin->accounts;
     const struct ph_bytes domain = ph_term_domain(name);
     if (kind == PH_RULE_RETENTION) {
-        return ph_rule_get(accounts, kind, domain, rule->key, &op->arena).len == 0 &&
-               ph_rule_get(accounts, kind, domain, PH_BYTES(PH_RETENTION_PREFIX PH_RETENTION_ALL), &op->arena)
-                       .len == 0;
+        return !is_set_by_site(op, domain, rule->key) &&
+               !is_set_by_site(op, domain, PH_BYTES(PH_RETENTION_PREFIX PH_RETENTION_ALL));
     }
     for (unsigned setting = 0; setting < PH_SETTING_COUNT; setting++) {
         if (ph_bytes_eq(rule->key, ph_bytes_str(ph_settings[setting].name))) {
