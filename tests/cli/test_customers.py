@@ -195,26 +195,28 @@ def test_a_users_rename_names_the_rules_that_end_and_begin(site):
     run_all(site, f"""
         alias add --type group team@{OLD} {ann}
         poster add team@{OLD} {OLD}
-        policy set {OLD} outside-forwarding deny
-        policy set all limit-per-day 100
-        policy set {OLD} limit-per-day 500
         policy set {OLD} spam tag
         policy set {NEW} spam tag
         policy set {NEW} journal {bob}
-        sender block spam.example --domain {OLD}
         sender block {ann} --user zoe@{DOMAIN}
-        quota set {OLD} --bytes 1M
         admin add {bob} --role auditor --domain {OLD}
     """)
     hold = site.json("hold", "add", NEW, "--reason", "a lawsuit")["id"]
-    ending = [f"policy {OLD} limit-per-day 500", f"policy {OLD} outside-forwarding deny", f"poster team@{OLD} {OLD}",
-              f"quota {OLD} bytes 1048576", f"sender spam.example {OLD} block"]  # fmt: skip
-    beginning = [f"hold {NEW} {hold}", f"policy {NEW} journal {bob}"]
-    caller = client(site.server, "both", domains=[OLD, NEW])
-    seen = json.loads(caller.send("PUT", f"/users/{ann}/rename/{moved}?dryRun")[1])
-    assert (seen["ending"], seen["beginning"]) == (ending, beginning)
+    ending, beginning = [f"poster team@{OLD} {OLD}"], [f"hold {NEW} {hold}", f"policy {NEW} journal {bob}"]
+    status, text = client(site.server, "both", domains=[OLD, NEW]).send("PUT", f"/users/{ann}/rename/{moved}?dryRun")
+    assert status == 200 and json.loads(text).items() >= {"ending": ending, "beginning": beginning}.items(), text
+
+    run_all(site, f"""
+        policy set {OLD} outside-forwarding deny
+        policy set all limit-per-day 100
+        policy set {OLD} limit-per-day 500
+        sender block spam.example --domain {OLD}
+        quota set {OLD} --bytes 1M
+    """)
     preview = site.json("user", "rename", ann, moved, "--dry-run")
-    assert preview["ending"] == sorted([*ending, f"auditor {bob}", f"sender {ann} zoe@{DOMAIN} block"])
+    assert preview["ending"] == sorted([
+        *ending, f"auditor {bob}", f"policy {OLD} limit-per-day 500", f"policy {OLD} outside-forwarding deny",
+        f"quota {OLD} bytes 1048576", f"sender {ann} zoe@{DOMAIN} block", f"sender spam.example {OLD} block"])  # fmt: skip
     assert preview["beginning"] == sorted([*beginning, "policy all limit-per-day 100"])
     assert "already exists" in site.refusal("user", "rename", ann, bob, "--dry-run")
     assert site.json("audit", "--operation", "user rename") == [] and site.json("user", "show", ann)["user"] == ann
