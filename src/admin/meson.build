@@ -100,6 +100,7 @@ sources = files(
   'operations/permission_limits.c',
   'operations/policy/binding.c',
   'operations/policy/hold.c',
+  'operations/policy/journal_address.c',
   'operations/policy/next_hop.c',
   'operations/policy/retention.c',
   'operations/policy/route_check.c',

@@ -48,7 +48,7 @@ static json_t *mail_of(struct ph_api_call *call, const json_t *item)
             json_array_append(pending, json_object_get(recipient, "address"));
         }
     }
-    return json_pack("{s:O, s:O, s:o, s:O, s:O, s:O, s:O, s:O, s:O, s:O, s:o, s:O*, s:O*, s:O*, s:O*}",
+    return json_pack("{s:O, s:O, s:o, s:O, s:O, s:O, s:O, s:O, s:O, s:O, s:o, s:O*, s:O*, s:O*, s:O*, s:O*}",
                      "name", json_object_get(item, "id"), "sender", json_object_get(item, "sender"),
                      "recipients", pending, "nextDelivery", json_object_get(item, "next_attempt"), "state",
                      json_object_get(item, "state"), "size", json_object_get(item, "size"), "queuedDate",
@@ -56,7 +56,7 @@ static json_t *mail_of(struct ph_api_call *call, const json_t *item)
                      json_object_get(item, "user"), "server", json_object_get(item, "server"), "deliveries",
                      deliveries, "header", json_object_get(item, "header"), "hold",
                      json_object_get(item, "hold"), "holdReason", json_object_get(item, "hold_reason"),
-                     "trace", json_object_get(item, "trace"));
+                     "trace", json_object_get(item, "trace"), "owner", json_object_get(item, "owner"));
 }
 
 int ph_api_queues(struct ph_api_call *call)

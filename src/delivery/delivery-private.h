@@ -34,6 +34,7 @@ struct ph_delivery_recipient {
     char loop_token[PH_SRS_DIGEST_LEN + 1]; /* empty unless it is mapped to outside addresses */
     unsigned notify;                        /* of enum ph_notify */
     const char *original;                   /* ORCPT; NULL: none */
+    struct ph_passed_address *passed;       /* for the journal */
 };
 
 enum { PH_HOLD_NOTICE_SLOTS = 1024 };
@@ -96,6 +97,7 @@ struct ph_delivery {
     struct ph_access_match *envelope_matches; /* for the sender and the client */
     struct ph_access_match *matches;          /* those, and the ones for From */
     bool has_all_matches;
+    bool has_unchecked_author; /* From has too many addresses, so the message counts as blocked */
     struct ph_header_end header_end;
     bool is_all_body;        /* the message has no header */
     uint64_t expected_bytes; /* as the client said; 0: it did not */
@@ -166,6 +168,9 @@ int ph_delivery_expand_again(struct ph_delivery *delivery,
 /* A mailbox that no address names. */
 int ph_delivery_add_target(struct ph_delivery *delivery, const struct ph_target *target,
                            struct ph_error *err) PH_MUST_USE;
+/* Adds ADDRESS to a postponed delivery, without looking it up. */
+int ph_delivery_add_unresolved(struct ph_delivery *delivery, struct ph_bytes address,
+                               struct ph_error *err) PH_MUST_USE;
 /* Returns the index of TARGET, which is added with a copy of its names if it is new. */
 unsigned ph_delivery_keep_target(struct ph_delivery *delivery, const struct ph_target *target);
 /* Returns the size that the message may have. */

@@ -20,6 +20,7 @@
 #include "delivery/notice/letter.h"
 #include "delivery/notice/notice.h"
 #include "delivery/notice/vacation.h"
+#include "delivery/outgoing/owner.h"
 
 enum {
     IDLE_MAX = 64,
@@ -146,8 +147,11 @@ struct ph_delivery *ph_delivery_new(struct ph_deliveries *deliveries, const stru
                .peer = by->peer == NULL ? NULL : ph_arena_copy(arena, by->peer, sizeof *by->peer),
                .trace =
                    by->trace == NULL ? delivery->id_text : ph_arena_strdup(arena, ph_bytes_str(by->trace))},
+        .owner = ph_arena_bytes(arena, origin->account.len > 0 ? origin->account : origin->owner),
+        .has_proven_recipient = origin->has_proven_recipient,
     };
-    delivery->rules = ph_entry_info(origin->entry)->rules;
+    delivery->rules = ph_entry_info(origin->entry)->rules &
+                      ~(origin->has_proven_recipient ? (unsigned)PH_ORIGIN_RESTRICTED : 0U);
     delivery->sender = ph_arena_bytes(arena, sender);
     delivery->id = ph_uuid_gen_next(options->ids);
     ph_uuid_format(&delivery->id, delivery->id_text);
@@ -232,6 +236,7 @@ static void keep_destinations(struct ph_delivery *delivery, const struct ph_reso
 {
     const struct ph_targets targets = resolved->targets;
     ph_remotes_keep(delivery, resolved, recipient);
+    recipient->passed = ph_journal_keep_passed(delivery, &targets, NULL);
     recipient->target_count = targets.count;
     recipient->targets = ph_arena_alloc(&delivery->arena, targets.count * sizeof *recipient->targets);
     for (unsigned i = 0; i < targets.count; i++) {
@@ -294,6 +299,7 @@ int ph_delivery_add_address(struct ph_delivery *delivery, struct ph_bytes addres
         return rc;
     }
     rc = ph_delivery_resolve(delivery, address, may_relay, &resolved, &reason);
+    rc = rc == PH_OK ? ph_owner_check_recipient(delivery, &resolved, &reason) : rc;
     rc = rc == PH_OK ? ph_access_check_envelope(delivery, &resolved, &reason) : rc;
     if (rc == PH_OK && ph_delivery_has(delivery, PH_ORIGIN_METERED) && !ph_delivery_is_postponed(delivery)) {
         rc = ph_delivery_look_for_room(delivery, address, resolved.targets, &reason);
@@ -327,6 +333,12 @@ int ph_delivery_add_target(struct ph_delivery *delivery, const struct ph_target 
     return keep_recipient(delivery, target->user,
                           &(struct ph_resolved){.targets = {.list = &one, .count = 1, .owner = one.user}},
                           &index, err);
+}
+
+int ph_delivery_add_unresolved(struct ph_delivery *delivery, struct ph_bytes address, struct ph_error *err)
+{
+    unsigned index;
+    return keep_recipient(delivery, address, &(struct ph_resolved){.direct = address}, &index, err);
 }
 
 unsigned ph_delivery_recipient_count(const struct ph_delivery *delivery)

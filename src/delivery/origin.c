@@ -22,6 +22,12 @@ const struct ph_entry_info *ph_entry_info(unsigned entry)
     return &entries[entry < PH_ENTRY_COUNT ? entry : PH_ENTRY_UNKNOWN];
 }
 
+bool ph_origin_proves_sender(unsigned entry, bool is_verified)
+{
+    const unsigned of_entry = ph_entry_info(entry)->rules;
+    return (of_entry & PH_ORIGIN_RELAYS) != 0 && (is_verified || (of_entry & PH_ORIGIN_LOGGED_IN) == 0);
+}
+
 void ph_origins_put_table(struct ph_buf *out)
 {
     ph_buf_str(out, "| origin | source | milters |");

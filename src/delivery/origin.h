@@ -36,6 +36,8 @@ struct ph_entry_info {
 };
 /* Returns the row of PH_ENTRY_UNKNOWN for a number that a later release stored. */
 const struct ph_entry_info *ph_entry_info(unsigned entry);
+/* Reports whether ENTRY is trusted with any sender, or has checked it against a login, which IS_VERIFIED says. */
+bool ph_origin_proves_sender(unsigned entry, bool is_verified);
 /* Appends the tables of origins and rules, as Markdown. */
 void ph_origins_put_table(struct ph_buf *out);
 
@@ -45,6 +47,8 @@ struct ph_origin {
         account; /* who is responsible: a canonical user name, "uid:N" for a local program, or empty */
     struct ph_by
         by; /* the client, if any. Its `trace` is that of the message which caused this one, or NULL */
+    struct ph_bytes owner; /* delivery/outgoing/owner.h. Only a report sets it; otherwise it is the account */
+    bool has_proven_recipient; /* a report for the postmaster or for a proven sender; posters do not apply */
 };
 
 #endif

@@ -61,8 +61,7 @@ static int admit(struct ph_delivery *delivery, const struct ph_trace *trace)
     if (ph_delivery_is_postponed(delivery)) {
         ph_remotes_postpone(delivery);
     } else {
-        rc = apply_policy(delivery);
-        rc = as_temporary(delivery, rc == PH_OK ? ph_journal_check(delivery) : rc);
+        rc = as_temporary(delivery, apply_policy(delivery));
     }
     rc = rc == PH_OK ? ph_queued_copy_build(delivery, trace) : rc;
     return rc == PH_OK ? ph_intake_check_loops(delivery) : rc;

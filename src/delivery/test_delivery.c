@@ -155,12 +155,16 @@ void ph_test_read_newest(struct ph_test_delivery *f, const char *user, struct ph
 struct ph_bytes ph_test_without_trace(struct ph_bytes message, const char *user)
 {
     struct ph_buf start = PH_BUF(1024);
-    ph_buf_printf(&start, "Return-Path: <" SENDER ">\r\nDelivered-To: %s\r\nReceived: from client\r\n", user);
+    ph_buf_printf(&start, "Return-Path: <" SENDER ">\r\nDelivered-To: %s\r\n", user);
     assert_true(ph_bytes_starts(message, ph_buf_view(&start)));
     message = ph_bytes_from(message, start.len);
     ph_buf_fini(&start);
-    struct ph_bytes by = PH_BYTES("\tby mx.example.org with ESMTP\r\n\tid ");
-    assert_true(ph_bytes_starts(message, by));
+    while (ph_bytes_starts(message, PH_BYTES("X-Original-To: "))) {
+        message = ph_bytes_from(message, ph_bytes_find_crlf(message) + 2);
+    }
+    assert_true(ph_bytes_starts(
+        message, PH_BYTES("Received: from client\r\n\tby mx.example.org with ESMTP\r\n\tid ")));
+    message = ph_bytes_from(message, ph_bytes_find_crlf(message) + 2);
     size_t end = 0;
     while (end < message.len && message.ptr[end] == '\t') {
         end += ph_bytes_find_crlf(ph_bytes_from(message, end)) + 2;

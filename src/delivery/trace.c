@@ -18,6 +18,13 @@ void ph_trace_put_delivered_to(struct ph_buf *out, struct ph_bytes user)
     ph_buf_str(out, "\r\n");
 }
 
+void ph_trace_put_original_to(struct ph_buf *out, struct ph_bytes address)
+{
+    ph_buf_str(out, "X-Original-To: ");
+    ph_buf_bytes(out, address);
+    ph_buf_str(out, "\r\n");
+}
+
 struct ph_bytes ph_trace_read_delivered_to(struct ph_bytes value)
 {
     struct ph_bytes before;

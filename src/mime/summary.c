@@ -173,6 +173,19 @@ void ph_summary_finish(struct ph_summary *summary, struct ph_bytes front, struct
     }
 }
 
+struct ph_bytes ph_summary_prepend(struct ph_bytes envelope, struct ph_bytes fields, struct ph_arena *arena)
+{
+    const size_t len = envelope.len + fields.len;
+    if (fields.len == 0 || envelope.len == 0 || len > PH_ENVELOPE_BYTES_MAX) {
+        return fields.len == 0 ? envelope : (struct ph_bytes){NULL, 0};
+    }
+    uint8_t *joined = ph_arena_alloc(arena, len);
+    joined[0] = ENVELOPE_VERSION;
+    memcpy(joined + 1, fields.ptr, fields.len);
+    memcpy(joined + 1 + fields.len, envelope.ptr + 1, envelope.len - 1);
+    return ph_bytes_of(joined, len);
+}
+
 const struct ph_part *ph_summary_tree(const struct ph_summary *summary)
 {
     return summary->parser == NULL ? NULL : summary->parser->root;

@@ -52,6 +52,9 @@ void ph_summary_body(struct ph_summary *summary, struct ph_bytes octets);
 void ph_summary_finish(struct ph_summary *summary, struct ph_bytes front, struct ph_bytes *out_envelope,
                        struct ph_bytes *out_bodystructure);
 
+/* Returns ENVELOPE for a copy that has the covered FIELDS above its Received field. The result is in ARENA, or is ENVELOPE itself. */
+struct ph_bytes ph_summary_prepend(struct ph_bytes envelope, struct ph_bytes fields, struct ph_arena *arena);
+
 /* Behind finish: the parts of the message, as long as its views; NULL where they were too many. */
 const struct ph_part *ph_summary_tree(const struct ph_summary *summary);
 

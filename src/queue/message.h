@@ -49,7 +49,7 @@ enum ph_hold {
     PH_HOLD_LIMIT,
     PH_HOLD_QUARANTINE,
     PH_HOLD_JOURNAL,       /* a journal copy that cannot be delivered */
-    PH_HOLD_ACCOUNT,       /* the account had lost its access */
+    PH_HOLD_ACCOUNT,       /* the account had lost its access, or the domain was suspended */
     PH_HOLD_UNDELIVERABLE, /* a copy of mail that has failed, whose sender has not got the bounce */
     PH_HOLD_RECOVERY,      /* the store was promoted or restored, and another may have sent the message */
 };
@@ -76,6 +76,7 @@ struct ph_queue_origin {
     const char *hold_text;            /* a quarantine's reason or a limit's name; may be NULL */
     bool has_held_copy;               /* it is a bounce, and the mail that it reports is held */
     struct ph_uuid held_copy;
+    const char *owner; /* see ph_queue_owner; NULL or empty: the message's user */
 };
 
 struct ph_queue_message {
@@ -99,6 +100,19 @@ struct ph_queue_message {
     unsigned marks; /* of enum ph_queue_mark */
     struct ph_queue_origin origin;
 };
+
+/* Returns who is responsible for MESSAGE: an account, "@domain", or nothing for the site (delivery/outgoing/owner.h). */
+static inline const char *ph_queue_owner(const struct ph_queue_message *message)
+{
+    const char *owner = message->origin.owner;
+    return owner != NULL && owner[0] != '\0' ? owner : message->user;
+}
+
+/* Returns the owner if that is an account, and otherwise nothing. */
+static inline const char *ph_queue_account(const struct ph_queue_message *message)
+{
+    return ph_queue_owner(message)[0] == '@' ? "" : ph_queue_owner(message);
+}
 
 /* Returns the address that selects among the configured routes. Mail with an empty sender that a user caused, such as a vacation
  * reply, takes that user's route. */

@@ -9,7 +9,7 @@
  *
  * The origin is stored as a last, canceled recipient with an empty address, which earlier releases keep and otherwise ignore. Its
  * ORCPT is "ENTRY MARKS HOLD TRACE CLIENT MESSAGE-ID", with "-" for an empty word, and its reply is the text of the hold. Its host
- * is the id of a bounce's held copy, or empty.
+ * is the id of a bounce's held copy, or empty. A space and the owner follow, unless that is the user.
  */
 #include "queue/record.h"
 
@@ -83,7 +83,9 @@ static void put_origin(struct ph_buf *out, const struct ph_queue_message *messag
     put_number(out, PH_QUEUE_CANCELED);
     put_number(out, false);
     put_text(out, "", 0);
-    put_text(out, held_copy, SIZE_MAX);
+    const char *owner = strcmp(ph_queue_owner(message), message->user) == 0 ? "" : origin->owner;
+    ph_buf_printf(out, "%s%s", held_copy, owner[0] == '\0' ? "" : " ");
+    put_text(out, owner, PH_QUEUE_REPLY_MAX - 2 - strlen(held_copy));
     put_text(out, origin->hold_text, PH_QUEUE_REPLY_MAX - 1);
 }
 
@@ -257,8 +259,10 @@ static void take_origin(struct ph_queue_message *message)
     words = ph_bytes_trim(words);
     origin->message_id = words.len == 0 ? NULL : (const char *)words.ptr;
     origin->hold_text = last->result.reply[0] == '\0' ? NULL : last->result.reply;
-    origin->has_held_copy =
-        ph_uuid_parse(ph_bytes_str(last->result.remote_host), &origin->held_copy) == PH_OK;
+    const struct ph_bytes host = ph_bytes_str(last->result.remote_host);
+    const size_t space = ph_bytes_find(host, ' ');
+    origin->has_held_copy = ph_uuid_parse(ph_bytes_first(host, space), &origin->held_copy) == PH_OK;
+    origin->owner = space < host.len ? last->result.remote_host + space + 1 : NULL;
 }
 
 static void take_envelope(struct input *in, struct ph_queue_message *message)

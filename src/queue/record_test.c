@@ -68,6 +68,7 @@ static void the_origin_survives_as_a_last_recipient(void **state)
     written.message.marks = PH_QUEUE_UNEXPANDED | PH_QUEUE_SPAM;
     written.message.hold = PH_HOLD_QUARANTINE;
     written.message.origin.held_copy = written.message.id;
+    written.message.origin.owner = "\"a b\"@example.org";
     for (int is_held = 0; is_held < 2; is_held++) {
         written.message.is_held = is_held != 0;
         written.message.origin.has_held_copy = is_held == 0;
@@ -81,6 +82,7 @@ static void the_origin_survives_as_a_last_recipient(void **state)
         assert_string_equal(read.message.origin.client, "");
         assert_string_equal(read.message.origin.message_id, "<a b@example.org>");
         assert_string_equal(read.message.origin.hold_text, "a virus");
+        assert_string_equal(ph_queue_owner(&read.message), written.message.origin.owner);
         assert_int_equal(read.message.origin.has_held_copy, is_held == 0);
         assert_true(is_held != 0 || ph_uuid_eq(&read.message.origin.held_copy, &written.message.id));
         free(read.message.recipients);

@@ -37,7 +37,8 @@ void ph_sieve_add_header(struct ph_sieve_run *run, const struct ph_sieve_node *n
         ph_sieve_fail(run, PH_ELIMIT, "the header field is longer than %d bytes", ADDED_BYTES_MAX);
     }
     /* A redirect would carry a forged result to another user. RFC 5293 section 6 requires ignoring a forbidden change. */
-    if (!expand_name(run, node, &name) || ph_bytes_ieq(name, PH_BYTES("authentication-results")) ||
+    if (!expand_name(run, node, &name) ||
+        ph_bytes_has_word(PH_BYTES("authentication-results x-journal-report"), name) ||
         !ph_sieve_spend(run, 8 * value.len)) {
         return;
     }

@@ -198,6 +198,12 @@ bool ph_sieve_test_envelope(struct ph_sieve_run *run, const struct ph_sieve_node
         } else if (is_sender && !ph_sieve_counts(node)) {
             (void)ph_sieve_match_value(&match, path); /* the null sender is "" for every address part */
         }
+        /* The count of "to" is always 1 (RFC 5231 section 4.2). */
+        const bool has_others = ph_bytes_ieq(parts.items[i], PH_BYTES("to")) && !ph_sieve_counts(node);
+        for (size_t k = 0; has_others && k < env->other_recipients.count && ph_sieve_match_continues(&match);
+             k++) {
+            match_path(&match, env->other_recipients.items[k]);
+        }
     }
     return ph_sieve_match_end(&match);
 }

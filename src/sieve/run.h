@@ -37,6 +37,11 @@ struct ph_sieve_callbacks {
     void (*trace)(void *context, const char *script_name, unsigned line, unsigned depth, const char *text);
 };
 
+struct ph_sieve_strings {
+    const struct ph_bytes *items;
+    size_t count;
+};
+
 struct ph_sieve_env {
     struct ph_bytes header; /* all fields, with CRLF line ends; the empty line is optional */
     uint64_t size_bytes;    /* of the whole message */
@@ -65,6 +70,8 @@ struct ph_sieve_env {
 
     struct ph_sieve_callbacks callbacks;
     void *context;
+
+    struct ph_sieve_strings other_recipients; /* further RCPT TO addresses that lead to the same user */
 };
 
 enum ph_sieve_action_kind {
@@ -75,11 +82,6 @@ enum ph_sieve_action_kind {
     PH_SIEVE_VACATION,
     PH_SIEVE_NOTIFY,
     PH_SIEVE_TRACK_DUPLICATE, /* store the key, but only after the other actions succeeded */
-};
-
-struct ph_sieve_strings {
-    const struct ph_bytes *items;
-    size_t count;
 };
 
 /* All text is valid UTF-8 and is followed by a NUL. An optional argument that the script omitted has a NULL ptr. Addresses are

@@ -59,5 +59,6 @@ def test_a_recipient_that_a_milter_adds_gets_no_forged_sender(make_forwarder, si
         receive(server, [INFO], sender=USER)
     if is_quarantined:
         server.cli("queue", "release", "--state", "quarantined")
-    [sent] = sink.wait()
-    assert sorted(sent.recipients) == ["archive@example.net", "doctor@example.net"] and REWRITTEN.fullmatch(sent.sender)
+    sent = sink.wait(2)
+    assert sorted(one.recipients for one in sent) == [["archive@example.net"], ["doctor@example.net"]]
+    assert all(REWRITTEN.fullmatch(one.sender) for one in sent)

@@ -80,8 +80,8 @@ def test_a_forwarding_loop_is_refused_at_its_first_return(forwarder, sink):
     forwarder.user_add("dave@example.org", PASSWORD)
     forwarder.alias_add("hidden@example.org", "hidden@example.net")
     receive(forwarder, [USER, "hidden@example.org"])
-    [message] = sink.wait()
-    assert message.recipients == ["alice@example.net", "hidden@example.net"]
+    message, other = sorted(sink.wait(2), key=lambda one: one.recipients)
+    assert (message.recipients, other.recipients) == (["alice@example.net"], ["hidden@example.net"])
     assert b"hidden" not in message.data
     with pytest.raises(smtplib.SMTPDataError, match=r"554.*5\.4\.6"):
         receive(forwarder, [USER, "hidden@example.org"], message.data, sender=message.sender)
@@ -137,7 +137,7 @@ def test_with_sending_off_a_stored_forward_defers_mail(forwarder):
 
 
 def test_an_outsider_gets_one_vacation_reply(make_sender, sink):
-    server = make_sender(relay=sink.address, outbound={"user_limit_per_hour": 1})
+    server = make_sender(relay=sink.address, outbound={"user_limit_per_hour": 2})
     server.cli("vacation", "set", USER, "--subject", "Away", stdin=b"Back on Monday.\n")
     receive(server, [USER], b"List-Id: <list.example.com>\r\n" + letter(to=USER), sender="list@example.com")
     for sender in (STRANGER, STRANGER.upper(), "erin@example.com"):

@@ -2,7 +2,8 @@
 """Comparing what was sent with what was fetched, octet for octet.
 
 The server puts exactly three header fields in front of a message that it delivers: Return-Path, Delivered-To and
-Received, in this order. Behind them comes the message as it was sent, not one octet changed, with two exceptions that
+Received, in this order. X-Original-To precedes Received if the message came by another address than the user's own.
+Behind them comes the message as it was sent, not one octet changed, with two exceptions that
 RFCs name: Return-Path fields of its own header are gone (RFC 5321 section 4.4), and one that came by submission gets
 the Message-ID and the Date that it lacks (RFC 6409 section 8).
 """
@@ -12,6 +13,7 @@ import re
 
 CRLF = b"\r\n"
 RETURN_PATH = re.compile(rb"^return-path[ \t]*:[^\n]*\n(?:[ \t][^\n]*\n)*", re.MULTILINE | re.IGNORECASE)
+ORIGINAL_TO = re.compile(rb"\A(Return-Path: .*\r\nDelivered-To: .*\r\n)(?:X-Original-To: .*\r\n)+")
 TRACE_FIELDS = [b"Return-Path", b"Delivered-To", b"Received"]
 
 
@@ -58,7 +60,8 @@ def split_fields(data, count):
 
 
 def split_trace(data):
-    """(the three fields that the server added, the message behind them)."""
+    """(the three fields that the server added, the message behind them). X-Original-To fields between them are left out."""
+    data = ORIGINAL_TO.sub(rb"\1", data)
     fields, rest = split_fields(data, len(TRACE_FIELDS))
     names = [field.split(b":")[0] for field in fields]
     assert names == TRACE_FIELDS, f"trace fields are {names}"

@@ -102,7 +102,7 @@ class Organisation:
         found = self.mailboxes(people)
         for person in found:
             person.inbox.append(subject)
-            self.outside += [(person.home, subject)] if person.redirects and not person.is_banned else []
+            self.outside += [(person.home, subject)] if person.redirects and not (person.is_banned or person.is_suspended) else []
         return bool(found)
 
     def detach(self, person):

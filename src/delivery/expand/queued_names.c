@@ -15,6 +15,13 @@ bool ph_queued_user(struct ph_accounts *accounts, const struct ph_queue_message 
                               arena, out_user);
 }
 
+bool ph_queued_owner(struct ph_accounts *accounts, const struct ph_queue_message *message,
+                     struct ph_arena *arena, struct ph_bytes *out_user)
+{
+    return ph_identity_follow(ph_accounts_states(accounts), ph_bytes_str(ph_queue_account(message)),
+                              message->queued_us, arena, out_user);
+}
+
 /* A directory that does not answer holds nothing. */
 static bool is_refused_by_directory(struct ph_accounts *accounts, struct ph_bytes user,
                                     struct ph_arena *arena, struct ph_error *err)

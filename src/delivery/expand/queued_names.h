@@ -14,6 +14,10 @@
 bool ph_queued_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
                     struct ph_arena *arena, struct ph_bytes *out_user);
 
+/* The same for the account that owns MESSAGE. The name is empty if a domain or the site owns it. */
+bool ph_queued_owner(struct ph_accounts *accounts, const struct ph_queue_message *message,
+                     struct ph_arena *arena, struct ph_bytes *out_user);
+
 /* Returns PH_EDENIED, with the reason, if the account that submitted MESSAGE has lost its access. May block on the directory. */
 int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
                          struct ph_error *err) PH_MUST_USE;

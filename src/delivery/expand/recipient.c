@@ -73,6 +73,7 @@ struct expansion {
     bool has_discard;
     struct ph_expansion_gate gate;
     struct ph_bytes restricted;
+    struct ph_passed_address *passed;
     /* Of the address at hand. */
     struct item *current;
     struct ph_bytes local;
@@ -130,6 +131,10 @@ static int push(struct expansion *x, struct ph_bytes address, bool has_given_loc
     struct item *forwarder = x->user.len > 0 ? x->current : x->current->forwarder;
     const bool needs_foreign_catch_all = is_foreign_catch_all || x->current->needs_foreign_catch_all;
     const bool is_forward = x->user.len > 0 || (has_given_local_part && x->current->is_only_forwarded_to);
+    if (x->passed == NULL || x->passed->address.ptr != x->current->address.ptr) {
+        const struct ph_passed_address passed = {x->current->address, x->current->user, x->passed};
+        x->passed = ph_arena_copy(x->arena, &passed, sizeof passed);
+    }
     if (!is_forward) {
         allow_catch_all(x, address);
     }
@@ -356,10 +361,11 @@ static const struct item *forwarder_by(const struct item *source)
 }
 
 static void add_outside(const struct expansion *x, const struct item *item, const struct item *forwarder,
-                        struct ph_targets *targets)
+                        const struct item *source, struct ph_targets *targets)
 {
-    targets->outside[targets->outside_count++] = (struct ph_outside_target){
-        item->address, can_keep(x, forwarder) ? forwarder->user : PH_BYTES(""), item->is_routed};
+    targets->outside[targets->outside_count++] =
+        (struct ph_outside_target){item->address, can_keep(x, forwarder) ? forwarder->user : PH_BYTES(""),
+                                   item->is_routed, source == x->first ? targets->address : source->address};
 }
 
 static void fill_targets(const struct expansion *x, struct ph_targets *out_targets)
@@ -379,10 +385,10 @@ static void fill_targets(const struct expansion *x, struct ph_targets *out_targe
     out_targets->outside = ph_arena_alloc(x->arena, room * sizeof out_targets->outside[0]);
     for (const struct item *item = x->first; item != NULL; item = item->next) {
         if (item->is_outside && (item->sources == NULL || item->is_routed)) {
-            add_outside(x, item, item->forwarder, out_targets);
+            add_outside(x, item, item->forwarder, x->first, out_targets);
         } else if (item->is_outside) {
             for (const struct edge *edge = item->sources; edge != NULL; edge = edge->next) {
-                add_outside(x, item, forwarder_by(edge->from), out_targets);
+                add_outside(x, item, forwarder_by(edge->from), edge->from, out_targets);
             }
         }
     }
@@ -558,7 +564,8 @@ static int expand_once(struct expansion *x, struct ph_bytes address, struct ph_t
     *out_targets = (struct ph_targets){.address = canonical,
                                        .owner = find_owner(x),
                                        .restricted = x->restricted,
-                                       .is_discarded = is_empty && x->has_discard};
+                                       .is_discarded = is_empty && x->has_discard,
+                                       .passed = x->passed};
     x->first->address = address; /* a next hop gets it as the client wrote it */
     fill_targets(x, out_targets);
     return PH_OK;

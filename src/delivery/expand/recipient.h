@@ -19,6 +19,14 @@ struct ph_outside_target {
     struct ph_bytes
         forwarder; /* the user whose forward leads there, and who could keep the mail; else empty */
     bool is_routed;
+    struct ph_bytes source; /* the local address whose mapping names it; canonical */
+};
+
+/* An alias, a group, or the address of a user who forwards. */
+struct ph_passed_address {
+    struct ph_bytes address;
+    struct ph_bytes user; /* whose address it is; else empty */
+    struct ph_passed_address *next;
 };
 
 struct ph_targets {
@@ -30,6 +38,7 @@ struct ph_targets {
     struct ph_bytes owner;      /* the only user to whom it leads before any forward; else empty */
     struct ph_bytes restricted; /* a group that was left out because of its posters; the rest may be empty */
     bool is_discarded;          /* it leads only to PH_MAPPING_DISCARD */
+    struct ph_passed_address *passed; /* the addresses whose mappings were followed */
 };
 
 /* The rules that end an expansion early for one message. */

@@ -141,7 +141,11 @@ static int resolve_srs(struct ph_delivery *delivery, struct ph_bytes address, bo
     if (!is_bounce_sender(delivery->sender) && !may_relay) {
         return ph_fail(err, PH_ENOTFOUND, "an SRS address accepts only bounces");
     }
-    int result;
+    struct ph_bytes source;
+    int result = ph_address_canonical_in_envelope(address, &delivery->lookup, &source, err);
+    if (result != PH_OK) {
+        return result;
+    }
     do { /* each turn shortens the address */
         result =
             ph_srs_reverse(&key, ph_sending_day(delivery->shared), address, &delivery->lookup, &address, err);
@@ -154,6 +158,7 @@ static int resolve_srs(struct ph_delivery *delivery, struct ph_bytes address, bo
         return result == PH_OK ? resolve_local(delivery, address, out_targets, err) : result;
     }
     out_targets->outside = ph_arena_zalloc(&delivery->lookup, sizeof *out_targets->outside);
+    out_targets->outside->source = source;
     out_targets->outside_count = 1;
     return outside_form(address, &delivery->lookup, &out_targets->outside->address, err);
 }
@@ -288,9 +293,9 @@ void ph_remotes_keep(struct ph_delivery *delivery, const struct ph_resolved *res
     bool is_forwarded = false;
     for (unsigned i = 0; i < targets->outside_count; i++) {
         const struct ph_outside_target *target = &targets->outside[i];
-        recipient->remotes[i] =
-            (struct ph_remote_link){keep_remote(delivery, target->address),
-                                    ph_arena_bytes(&delivery->arena, target->forwarder), target->is_routed};
+        recipient->remotes[i] = (struct ph_remote_link){
+            keep_remote(delivery, target->address), ph_arena_bytes(&delivery->arena, target->forwarder),
+            target->is_routed, ph_arena_bytes(&delivery->arena, target->source)};
         is_forwarded = is_forwarded || !target->is_routed;
     }
     if (is_forwarded && targets->address.len > 0) {

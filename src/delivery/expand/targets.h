@@ -25,8 +25,10 @@ struct ph_delivery_target {
     bool ignores_quota;
     uint64_t resolved_at; /* 1 + ph_account_states_mark when a recipient led here; 0: a redirect did */
     unsigned named_by;    /* 1 + the index of the first recipient that leads here; 0: only a redirect does */
-    enum ph_target_state state; /* of the filing */
-    struct ph_filing *filing;   /* delivery/filing/filing.h; NULL: one copy in the target's mailbox */
+    enum ph_target_state state;  /* of the filing */
+    struct ph_filing *filing;    /* delivery/filing/filing.h; NULL: one copy in the target's mailbox */
+    struct ph_bytes *also_named; /* the addresses of the further recipients that lead here */
+    unsigned also_named_count;
 };
 
 static inline bool ph_delivery_target_is_out(const struct ph_delivery_target *target)

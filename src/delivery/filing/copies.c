@@ -105,13 +105,16 @@ static int append_copy(struct ph_delivery *delivery, struct ph_plan *plan, const
                              append, plan, &delivery->error);
 }
 
-static int add_to_mailbox(struct ph_delivery *delivery, struct ph_plan *plan, const struct ph_target *target,
+static int add_to_mailbox(struct ph_delivery *delivery, struct ph_plan *plan,
+                          const struct ph_delivery_target *one, const struct ph_target *target,
                           struct ph_buf *prefix, struct ph_bytes common, uint64_t header_from,
                           unsigned body_references, struct ph_append *append)
 {
     ph_buf_clear(prefix);
-    ph_trace_put_return_path(prefix, delivery->sender);
-    ph_trace_put_delivered_to(prefix, target->user);
+    const size_t originals_at = ph_filing_put_trace(prefix, delivery, one);
+    const struct ph_bytes shared = append->envelope;
+    const struct ph_bytes own =
+        ph_summary_prepend(shared, ph_bytes_from(ph_buf_view(prefix), originals_at), plan->arena);
     ph_buf_bytes(prefix, common);
     if (prefix->has_overflowed) {
         return ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large");
@@ -122,7 +125,10 @@ static int add_to_mailbox(struct ph_delivery *delivery, struct ph_plan *plan, co
         .offset = header_from,
         .length = ph_delivery_header_bytes(delivery) - header_from,
     };
-    return append_copy(delivery, plan, target, &header, body_references, append);
+    append->envelope = own;
+    const int rc = append_copy(delivery, plan, target, &header, body_references, append);
+    append->envelope = shared;
+    return rc;
 }
 
 /* Feeds SUMMARY the message with HEADER instead of its own. */
@@ -215,8 +221,10 @@ static const struct ph_delivery_target *next_copy(struct ph_delivery *delivery, 
 }
 
 static int add_copy(struct ph_delivery *delivery, struct ph_plan *plan, struct copies *copies,
-                    struct ph_target target, const struct ph_filed_copy *filed, unsigned body_references)
+                    const struct ph_delivery_target *one, const struct ph_filed_copy *filed,
+                    unsigned body_references)
 {
+    struct ph_target target = one->target;
     copies->append.origin = NULL;
     if (filed != NULL) {
         target.user = filed->owner.len > 0 ? filed->owner : target.user;
@@ -234,8 +242,8 @@ static int add_copy(struct ph_delivery *delivery, struct ph_plan *plan, struct c
     }
     return filed != NULL && filed->header.ptr != NULL
                ? add_edited(delivery, plan, &target, filed->header, body_references, &copies->append)
-               : add_to_mailbox(delivery, plan, &target, &copies->prefix, copies->common, copies->header_from,
-                                body_references, &copies->append);
+               : add_to_mailbox(delivery, plan, one, &target, &copies->prefix, copies->common,
+                                copies->header_from, body_references, &copies->append);
 }
 
 /* Adds the next COUNT copies to PLAN. */
@@ -263,7 +271,7 @@ static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsign
                                                               one->target.user, one->resolved_at - 1)
                  ? ph_fail(&delivery->error, PH_EUNAVAILABLE,
                            "a recipient has just been removed or renamed: try again")
-                 : add_copy(delivery, plan, copies, one->target, filed, body_references);
+                 : add_copy(delivery, plan, copies, one, filed, body_references);
     }
     delivery->origin.by.to = NULL;
     return rc;
@@ -316,7 +324,7 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
                    .quota = PH_QUOTA_TAKEN,
                    .has_sender = true,
                    .sender = delivery->sender},
-        .prefix = PH_BUF(common.len + PH_TRACE_BYTES_MAX),
+        .prefix = PH_BUF(common.len + PH_COPY_TRACE_BYTES_MAX),
         .common = common,
         .header_from = header_from,
     };

@@ -47,12 +47,6 @@ void ph_filing_add_event(struct ph_delivery *delivery, struct ph_filing *filing,
     filing->events = event;
 }
 
-struct ph_bytes ph_filing_named_as(const struct ph_delivery *delivery,
-                                   const struct ph_delivery_target *target)
-{
-    return target->named_by == 0 ? PH_BYTES("") : delivery->recipients[target->named_by - 1].address;
-}
-
 /* ---- The default mailbox ---- */
 
 /* By default, spam is tagged for a user who could not read Junk. */
@@ -336,8 +330,7 @@ static void put_header(struct ph_buf *out, const struct decision *d)
 {
     struct ph_bytes rest = d->input->common;
     struct ph_header_field field;
-    ph_trace_put_return_path(out, d->delivery->sender);
-    ph_trace_put_delivered_to(out, d->user);
+    (void)ph_filing_put_trace(out, d->delivery, &d->delivery->targets.list[d->index]);
     ph_buf_str(out, d->is_tagged ? "X-Spam-Flag: YES\r\n" : "");
     while (d->input->is_redirected && ph_header_next(&rest, &field)) {
         if (!ph_header_is(&field, PH_BYTES("Return-Path"))) {
@@ -359,6 +352,8 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
         .header = d->header,
         .sender = delivery->sender,
         .recipient = d->input->recipient,
+        .other_recipients = {delivery->targets.list[d->index].also_named,
+                             delivery->targets.list[d->index].also_named_count},
         .auth = ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) ? delivery->origin.account : PH_BYTES(""),
         .helo = d->input->trace->helo,
         .peer = delivery->origin.by.peer,
@@ -396,7 +391,7 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
         subaddress_folder(delivery, d.user, input).len == 0) {
         return PH_OK;
     }
-    struct ph_buf header = PH_BUF(input->common.len + input->rest.len + PH_TRACE_BYTES_MAX);
+    struct ph_buf header = PH_BUF(input->common.len + input->rest.len + PH_COPY_TRACE_BYTES_MAX);
     (void)ph_buf_reserve(&header, input->common.len + input->rest.len + PH_TRACE_BYTES_MAX / 8);
     put_header(&header, &d);
     d.header = ph_buf_view(&header);
@@ -448,12 +443,7 @@ int ph_filing_decide(struct ph_delivery *delivery, const struct ph_filing_input 
 {
     struct ph_filing_input received = *input;
     received.received = &received;
-    for (unsigned i = delivery->recipient_count; i > 0; i--) {
-        const struct ph_delivery_recipient *recipient = &delivery->recipients[i - 1];
-        for (unsigned k = 0; k < recipient->target_count; k++) {
-            delivery->targets.list[recipient->targets[k]].named_by = i;
-        }
-    }
+    ph_filing_name_targets(delivery);
     int result = PH_OK;
     for (unsigned i = 0;
          result == PH_OK && i < delivery->targets.count && ph_delivery_has(delivery, PH_ORIGIN_FILED); i++) {
@@ -495,7 +485,8 @@ static int add_target_to_plan(struct ph_delivery *delivery, const struct ph_deli
     int result = PH_OK;
     for (const struct ph_filing_event *one = target->filing->events; one != NULL; one = one->next) {
         ph_outcome_add(delivery, (struct ph_outcome){one->name, ph_filing_named_as(delivery, target), user,
-                                                     target->target.mailbox, one->recipient, one->reason});
+                                                     target->target.mailbox, one->recipient, one->reason,
+                                                     .owner = one->recipient != NULL ? user : PH_BYTES("")});
     }
     for (const struct ph_redirect *one = target->filing->redirects; result == PH_OK && one != NULL;
          one = one->next) {
@@ -521,7 +512,7 @@ int ph_filing_add_to_plan(struct ph_delivery *delivery, const struct ph_trace *t
     for (unsigned i = 0; result == PH_OK && has_notices && i < delivery->recipient_count; i++) {
         const char *reason = ph_delivery_rejection(delivery, i);
         if (reason != NULL) {
-            ph_notice_add_rejection(delivery, delivery->recipients[i].address, reason);
+            ph_notice_add_rejection(delivery, i, reason);
         }
     }
     return result;

@@ -9,6 +9,8 @@
 #include "delivery/delivery-private.h"
 #include "delivery/filing/filter.h"
 
+struct ph_owned_copy;
+
 /* One copy in a mailbox. */
 struct ph_filed_copy {
     struct ph_filed_copy *next;
@@ -23,9 +25,10 @@ struct ph_filed_copy {
 struct ph_redirect {
     struct ph_redirect *next;
     struct ph_bytes header;
-    struct ph_queue_recipient *recipients;
+    struct ph_owned_copy *recipients;
     unsigned recipient_count;
     bool has_routed; /* some of them are local addresses with a route */
+    bool is_edited;  /* the user's script has changed the header */
 };
 
 struct ph_duplicate_key {
@@ -48,8 +51,9 @@ struct ph_filing {
     struct ph_redirect *redirects;
     struct ph_duplicate_key *duplicates;
     struct ph_filing_event *events;
-    const char *error;     /* the first one; NULL: none */
-    bool skips_auto_reply; /* the script has its own vacation action, or discards the message */
+    const char *error;                /* the first one; NULL: none */
+    bool skips_auto_reply;            /* the script has its own vacation action, or discards the message */
+    struct ph_passed_address *passed; /* by redirects, for the journal */
 };
 
 static inline unsigned ph_filing_copy_count(const struct ph_delivery_target *target)
@@ -67,6 +71,7 @@ struct ph_filing_input {
     unsigned redirect_depth;                /* how many scripts are waiting for this decision */
     bool is_redirected;                     /* COMMON is the header of the user who redirected it */
     const struct ph_filing_input *received; /* the message as it arrived, without a recipient */
+    bool is_edited;                         /* the script of a user who redirected it has changed COMMON */
 };
 
 /* ---- copies.c ---- */
@@ -74,11 +79,18 @@ struct ph_filing_input {
 /* Decides the filing, takes the quota, and adds the local copies to the delivery's plan. */
 int ph_filing_store(struct ph_delivery *delivery, const struct ph_trace *trace) PH_MUST_USE;
 
-/* ---- filing.c ---- */
+/* ---- addresses.c ---- */
 
+/* Sets named_by and also_named of every target. */
+void ph_filing_name_targets(struct ph_delivery *delivery);
 /* Returns the first envelope recipient that leads to TARGET, or nothing if only a redirect does. */
 struct ph_bytes ph_filing_named_as(const struct ph_delivery *delivery,
                                    const struct ph_delivery_target *target);
+/* Appends the trace fields that differ between the copies, up to PH_COPY_TRACE_BYTES_MAX. Returns where X-Original-To starts in OUT. */
+size_t ph_filing_put_trace(struct ph_buf *out, const struct ph_delivery *delivery,
+                           const struct ph_delivery_target *target);
+
+/* ---- filing.c ---- */
 
 /* Sets `filing` of every target that does not get one plain copy in INBOX, and adds the targets of local redirects. PH_EDENIED:
  * every recipient rejects the message. Other errors are the store's. */

@@ -217,6 +217,7 @@ static int make_env(struct ph_filter *filter, const struct ph_filter_message *me
         .size_bytes = message->spool->size,
         .sender = message->sender,
         .recipient = message->recipient.len > 0 ? message->recipient : filter->user,
+        .other_recipients = message->other_recipients,
         .auth = message->auth,
         .delimiters = filter->delimiters,
         .now_seconds = now,

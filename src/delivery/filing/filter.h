@@ -30,6 +30,7 @@ struct ph_filter_message {
     /* Optional; see struct ph_sieve_callbacks. */
     void (*trace)(void *context, const char *script_name, unsigned line, unsigned depth, const char *text);
     void *trace_context;
+    struct ph_sieve_strings other_recipients; /* that lead to the same user */
 };
 
 /* Valid until the filter's next run or its end. */

@@ -4,7 +4,7 @@
  * runs at once. Outside destinations become a queued message in the delivery's plan. So a redirect is durable when the
  * message is acknowledged, and one that cannot be made is known in time to keep the message.
  *
- * The queued copy has an X-Loop field with a keyed hash of the user's name, and lacks our Delivered-To. If it returns, it is
+ * The queued copy has an X-Loop field with a keyed hash of the user's name, and lacks our Delivered-To and X-Original-To. If it returns, it is
  * therefore kept instead of being redirected again or refused.
  */
 #include "base/utf8.h"
@@ -13,6 +13,7 @@
 #include "delivery/intake/intake.h"
 #include "delivery/intake/sender.h"
 #include "delivery/newline.h"
+#include "delivery/outgoing/owner.h"
 #include "delivery/trace.h"
 #include "mailbox/user/quota.h"
 
@@ -182,13 +183,22 @@ static void add_outside(struct ph_delivery *delivery, unsigned index, const stru
         }
         return;
     }
-    if (count > 0 && strcmp(redirect->recipients[count - 1].address, address) == 0) {
+    if (count > 0 && strcmp(redirect->recipients[count - 1].recipient.address, address) == 0) {
         return;
     }
-    redirect->recipients[redirect->recipient_count++] =
-        (struct ph_queue_recipient){address, "", PH_NOTIFY_FAILURE};
+    const struct ph_bytes user = target->target.user;
+    const bool is_counted = !outside->is_routed && !action->is_trusted;
+    const struct ph_bytes owner =
+        is_counted && outside->source.len > 0
+            ? ph_owner_of_target(delivery, user, outside->forwarder, outside->source)
+            : user;
+    redirect->recipients[redirect->recipient_count++] = (struct ph_owned_copy){
+        {address, "", PH_NOTIFY_FAILURE},
+        {"forwarded", ph_filing_named_as(delivery, target),
+         outside->forwarder.len > 0 ? ph_arena_bytes(&delivery->arena, outside->forwarder) : user},
+        ph_arena_bytes(&delivery->arena, owner)};
     redirect->has_routed = redirect->has_routed || outside->is_routed;
-    found->counted += outside->is_routed || action->is_trusted ? 0 : 1;
+    found->counted += is_counted && ph_bytes_eq(owner, user) ? 1 : 0;
 }
 
 static int find_destinations(struct ph_delivery *delivery, unsigned index,
@@ -201,6 +211,8 @@ static int find_destinations(struct ph_delivery *delivery, unsigned index,
         return result;
     }
     const struct ph_targets *targets = &resolved.targets;
+    struct ph_filing *filing = delivery->targets.list[index].filing;
+    filing->passed = ph_journal_keep_passed(delivery, targets, filing->passed);
     found->users.list =
         ph_arena_alloc(arena, (targets->count + targets->outside_count) * sizeof *targets->list);
     for (unsigned i = 0; i < targets->count; i++) {
@@ -208,7 +220,7 @@ static int find_destinations(struct ph_delivery *delivery, unsigned index,
             (struct ph_target){ph_arena_bytes(arena, targets->list[i].user), PH_BYTES("INBOX")};
     }
     found->redirect->recipients =
-        ph_arena_alloc(arena, (targets->outside_count + 1) * sizeof(struct ph_queue_recipient));
+        ph_arena_alloc(arena, (targets->outside_count + 1) * sizeof(struct ph_owned_copy));
     if (resolved.direct.len > 0) {
         add_outside(delivery, index, action, &(struct ph_outside_target){resolved.direct}, found);
     }
@@ -223,11 +235,13 @@ int ph_redirect_prepare(struct ph_delivery *delivery, unsigned index, const stru
 {
     struct destinations found = {.redirect = ph_arena_zalloc(&delivery->arena, sizeof *found.redirect)};
     const char *shown = ph_arena_strdup(&delivery->arena, action->redirect.address);
+    const bool is_edited = input->is_edited || (action->header.ptr != NULL && !action->is_trusted);
     int result = take_edited_header(delivery, delivery->targets.list[index].target.user, action, &header);
     result = result == PH_OK ? find_destinations(delivery, index, action, &found) : result;
     ph_arena_reset(&delivery->lookup);
     if (result == PH_OK && found.redirect->recipient_count > 0) {
         found.redirect->header = header;
+        found.redirect->is_edited = is_edited;
         result = redirect_outside(delivery, index, found.redirect, found.counted, input);
     }
     if (result == PH_OK) {
@@ -237,7 +251,8 @@ int ph_redirect_prepare(struct ph_delivery *delivery, unsigned index, const stru
                                              .is_only_target = found.users.count == 1,
                                              .redirect_depth = input->redirect_depth + 1,
                                              .is_redirected = true,
-                                             .received = input->received};
+                                             .received = input->received,
+                                             .is_edited = is_edited};
         delivery->targets.list[index].ignores_quota |= found.users.count > 0;
         result = redirect_to_users(delivery, found.users, &next);
     }
@@ -300,7 +315,7 @@ static struct ph_bytes outgoing_header(struct ph_delivery *delivery, struct ph_b
     struct ph_bytes rest = ph_buf_view(&normal);
     while (ph_header_next(&rest, &field)) {
         is_ours = is_ours && !ph_header_is(&field, PH_BYTES("Received"));
-        if (!(is_ours && ph_header_is(&field, PH_BYTES("Delivered-To"))) &&
+        if (!(is_ours && ph_bytes_has_word(PH_BYTES("Delivered-To X-Original-To"), field.name)) &&
             !ph_header_is(&field, PH_BYTES("Return-Path"))) {
             ph_buf_bytes(&text, field.whole);
         }
@@ -316,16 +331,7 @@ int ph_redirect_enqueue(struct ph_delivery *delivery, const struct ph_delivery_t
                         const struct ph_redirect *redirect, bool is_utf8)
 {
     const struct ph_bytes user = target->target.user;
-    struct ph_queue_message message = {
-        .id = ph_uuid_gen_next(delivery->shared->options.ids),
-        .user = ph_arena_strdup(&delivery->arena, user),
-        .envelope_id = "",
-        .marks = redirect->has_routed ? PH_QUEUE_ROUTED : 0,
-        .recipients = redirect->recipients,
-        .recipient_count = redirect->recipient_count,
-    };
-    int result = normalize_body(delivery);
-    result = result == PH_OK ? ph_enqueue_sender(delivery, user, &message.sender) : result;
+    const int result = normalize_body(delivery);
     if (result != PH_OK) {
         return result;
     }
@@ -333,11 +339,16 @@ int ph_redirect_enqueue(struct ph_delivery *delivery, const struct ph_delivery_t
     const struct ph_blob_content content = {outgoing_header(delivery, user, redirect->header), body, 0,
                                             body->size};
     const bool has_8bit_header = !ph_utf8_is_ascii(content.prefix);
-    struct ph_outcome *about = ph_arena_alloc(&delivery->arena, message.recipient_count * sizeof *about);
-    message.is_8bit = has_8bit_header || delivery->has_8bit_body;
-    message.needs_utf8 = is_utf8 && has_8bit_header;
-    for (unsigned i = 0; i < message.recipient_count; i++) {
-        about[i] = (struct ph_outcome){"forwarded", ph_filing_named_as(delivery, target), user};
-    }
-    return ph_enqueue_message(delivery, &message, &content, about);
+    const struct ph_owned_copies copies = {.envelope = {.user = ph_arena_strdup(&delivery->arena, user),
+                                                        .envelope_id = "",
+                                                        .is_8bit = has_8bit_header || delivery->has_8bit_body,
+                                                        .needs_utf8 = is_utf8 && has_8bit_header,
+                                                        .marks = redirect->has_routed ? PH_QUEUE_ROUTED : 0},
+                                           .content = &content,
+                                           .list = redirect->recipients,
+                                           .count = redirect->recipient_count,
+                                           .owner = user,
+                                           .sender_use =
+                                               redirect->is_edited ? PH_SENDER_EDITED : PH_SENDER_FORWARDED};
+    return ph_owner_enqueue(delivery, &copies);
 }

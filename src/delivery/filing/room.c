@@ -63,9 +63,8 @@ static int take(struct ph_delivery *delivery, struct ph_delivery_target *target,
                 enum ph_quota_how how)
 {
     const struct ph_filed_copy *first = target->filing == NULL ? NULL : target->filing->copies;
-    struct ph_buf trace = PH_BUF(PH_TRACE_BYTES_MAX);
-    ph_trace_put_return_path(&trace, delivery->sender);
-    ph_trace_put_delivered_to(&trace, target->target.user);
+    struct ph_buf trace = PH_BUF(PH_COPY_TRACE_BYTES_MAX);
+    (void)ph_filing_put_trace(&trace, delivery, target);
     octets += trace.len;
     ph_buf_fini(&trace);
     struct ph_usage usage = target->filing == NULL ? (struct ph_usage){1, octets} : (struct ph_usage){0};

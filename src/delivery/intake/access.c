@@ -17,7 +17,7 @@
 #include "delivery/policy/policy.h"
 #include "mime/address.h"
 
-enum { AUTHORS_MAX = 8, FROM_BYTES_MAX = 8192, IP_BITS = 128, MAPPED_BITS = 96 };
+enum { AUTHORS_MAX = 100, AUTHOR_MATCHES_MAX = 64, IP_BITS = 128, MAPPED_BITS = 96 };
 enum { RANK_DOMAIN = 1000, RANK_BASE_ADDRESS = 2000, RANK_ADDRESS = 2001 };
 
 enum identity { CLIENT, SENDER, AUTHOR };
@@ -47,7 +47,19 @@ static bool has_rule(const struct ph_delivery *delivery, struct ph_bytes subject
 static void add_matches(struct ph_delivery *delivery, struct ph_bytes subject, enum identity identity,
                         size_t rank)
 {
-    if (has_rule(delivery, subject, PH_BYTES(""))) {
+    if (!has_rule(delivery, subject, PH_BYTES(""))) {
+        return;
+    }
+    unsigned count = 0; /* the matches of From are the newest */
+    for (const struct ph_access_match *one = delivery->matches; one != NULL && one->identity == AUTHOR;
+         one = one->next, count++) {
+        if (ph_bytes_eq(one->subject, subject) && one->rank >= rank) {
+            return;
+        }
+    }
+    if (count == AUTHOR_MATCHES_MAX) {
+        delivery->has_unchecked_author = true;
+    } else {
         const struct ph_access_match match = {ph_arena_bytes(&delivery->arena, subject), identity, rank,
                                               delivery->matches};
         delivery->matches = ph_arena_copy(&delivery->arena, &match, sizeof match);
@@ -118,7 +130,7 @@ static void match_authors(struct ph_delivery *delivery, struct ph_bytes header)
     struct ph_header_field field;
     unsigned count = 0;
     while (ph_header_next(&header, &field)) {
-        struct ph_mime_address_reader reader = ph_mime_addresses(ph_bytes_first(field.value, FROM_BYTES_MAX));
+        struct ph_mime_address_reader reader = ph_mime_addresses(field.value);
         struct ph_mime_address author;
         while (ph_header_is(&field, PH_BYTES("From")) && ph_mime_address_next(&reader, arena, &author)) {
             if (author.kind == PH_MIME_ADDRESS_MAILBOX && author.host.len > 0 && count++ < AUTHORS_MAX) {
@@ -126,6 +138,7 @@ static void match_authors(struct ph_delivery *delivery, struct ph_bytes header)
             }
         }
     }
+    delivery->has_unchecked_author = delivery->has_unchecked_author || count > AUTHORS_MAX;
     delivery->verdict.is_author_verified = delivery->verdict.is_author_verified && count == 1;
 }
 
@@ -245,12 +258,14 @@ int ph_access_apply(struct ph_delivery *delivery)
     }
     match_authors(delivery, delivery->header);
     delivery->has_all_matches = true;
-    if (!has_block(delivery)) {
+    if (!delivery->has_unchecked_author && !has_block(delivery)) {
         return PH_OK;
     }
     for (unsigned i = 0; result == PH_OK && i < delivery->recipient_count; i++) {
         struct ph_delivery_recipient *recipient = &delivery->recipients[i];
-        const char *block = find_block(delivery, recipient->owner, recipient->local, false);
+        const char *block = delivery->has_unchecked_author
+                                ? "From has too many addresses to compare with the blocked senders"
+                                : find_block(delivery, recipient->owner, recipient->local, false);
         if (recipient->is_removed || recipient->local.len == 0) {
             continue;
         }

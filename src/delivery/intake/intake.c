@@ -144,21 +144,30 @@ bool ph_header_is_bcc(const struct ph_header_field *field)
     return ph_header_is(field, PH_BYTES("Bcc")) || ph_header_is(field, PH_BYTES("Resent-Bcc"));
 }
 
-/* RFC 5322 section 3.6.3. Mail from other servers stays as it is, because a signature may cover the field. */
-static int remove_bcc(struct ph_delivery *delivery)
+/* Removes the fields that only this server may write, and Bcc (RFC 5322 section 3.6.3). Mail from other servers keeps Bcc, because a
+ * signature may cover it. */
+static int remove_fields(struct ph_delivery *delivery)
 {
+    const struct ph_bytes names[] = {PH_BYTES("X-Journal-Report"), PH_BYTES("X-Sieve-Error"), PH_BYTES("Bcc"),
+                                     PH_BYTES("Resent-Bcc")};
+    const size_t count = ph_delivery_has(delivery, PH_ORIGIN_RELAYS) ? 4 : 2;
     struct ph_bytes rest = delivery->header;
     struct ph_header_field field;
-    struct ph_buf kept = PH_BUF(rest.len);
-    struct ph_error reason = {0};
-    bool has_bcc = false;
-    while (ph_header_next(&rest, &field)) {
-        has_bcc = has_bcc || ph_header_is_bcc(&field);
-        ph_buf_bytes(&kept, ph_header_is_bcc(&field) ? PH_BYTES("") : field.whole);
+    if (delivery->origin.entry == PH_ENTRY_JOURNAL || !ph_header_next_of(&rest, names, count, &field)) {
+        return PH_OK;
     }
-    int result = has_bcc ? ph_delivery_replace_content(delivery, ph_buf_view(&kept), NULL, &reason) : PH_OK;
+    struct ph_buf kept = PH_BUF(delivery->header.len);
+    struct ph_error reason = {0};
+    for (rest = delivery->header; ph_header_next(&rest, &field);) {
+        size_t at = 0;
+        while (at < count && !ph_header_is(&field, names[at])) {
+            at++;
+        }
+        ph_buf_bytes(&kept, at < count ? PH_BYTES("") : field.whole);
+    }
+    const int result = ph_delivery_replace_content(delivery, ph_buf_view(&kept), NULL, &reason);
     ph_buf_fini(&kept);
-    return result == PH_OK && has_bcc ? read_header(delivery) : result;
+    return result == PH_OK ? read_header(delivery) : result;
 }
 
 int ph_intake_accept_header(struct ph_delivery *delivery)
@@ -166,9 +175,7 @@ int ph_intake_accept_header(struct ph_delivery *delivery)
     const struct ph_deliveries_options *options = &delivery->shared->options;
     int result = read_header(delivery);
     result = result == PH_OK ? check_author(delivery) : result;
-    if (result == PH_OK && ph_delivery_has(delivery, PH_ORIGIN_RELAYS)) {
-        result = remove_bcc(delivery);
-    }
+    result = result == PH_OK ? remove_fields(delivery) : result;
     if (result != PH_OK) {
         return result;
     }

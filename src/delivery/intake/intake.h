@@ -19,7 +19,7 @@ unsigned ph_delivery_prefetch_window(const struct ph_delivery *delivery, unsigne
                                      struct ph_bytes out_users[PH_ACCOUNTS_PREFETCH_MAX]);
 /* After a slow transfer, checks that the users still exist, and renews the id. */
 int ph_intake_refresh(struct ph_delivery *delivery) PH_MUST_USE;
-/* Checks the author (PH_EDENIED), removes Bcc, and sets the delivery's header, Message-ID and spam verdict. */
+/* Checks the author (PH_EDENIED), removes Bcc and the server's own fields, and sets the delivery's header, Message-ID and spam verdict. */
 int ph_intake_accept_header(struct ph_delivery *delivery) PH_MUST_USE;
 bool ph_header_is_bcc(const struct ph_header_field *field);
 /* Sets only the Message-ID, of a message that does not get that far. */

@@ -13,6 +13,7 @@
 #include "delivery/newline.h"
 #include "delivery/notice/letter.h"
 #include "delivery/notice/original.h"
+#include "delivery/policy/rules.h"
 #include "mime/encoded_word.h"
 
 enum { BASE64_LINE_BYTES = 57, NOTICE_BYTES_MAX = 4 * 1024 * 1024, NAME_BYTES_MAX = 200, NO_TARGET = -1 };
@@ -196,7 +197,8 @@ struct ph_notice *ph_notice_new(struct ph_deliveries *deliveries, const char *tr
     notice->job.run = send_notice;
     notice->deliveries = deliveries;
     notice->origin = (struct ph_origin){.entry = PH_ENTRY_REPORT,
-                                        .by.trace = ph_arena_strdup(&notice->arena, ph_bytes_str(trace))};
+                                        .by.trace = ph_arena_strdup(&notice->arena, ph_bytes_str(trace)),
+                                        .has_proven_recipient = true};
     notice->event = event;
     notice->target = NO_TARGET;
     notice->recipients = ph_arena_zalloc(&notice->arena, recipients_max * sizeof *notice->recipients);
@@ -215,8 +217,20 @@ struct ph_notice *ph_notice_add(struct ph_delivery *delivery, const char *event,
 {
     struct ph_notice *notice =
         ph_notice_new(delivery->shared, delivery->origin.by.trace, event, recipients_max);
+    notice->origin.has_proven_recipient = false;
     notice->next = delivery->notices;
     delivery->notices = notice;
+    return notice;
+}
+
+struct ph_notice *ph_notice_add_report(struct ph_delivery *delivery, const char *event,
+                                       const struct ph_delivery_recipient *about)
+{
+    struct ph_notice *notice = ph_notice_add(delivery, event, 1);
+    notice->origin.owner = ph_arena_bytes(&notice->arena, ph_term_domain(about->local));
+    notice->origin.has_proven_recipient =
+        ph_origin_proves_sender(delivery->origin.entry, delivery->verdict.is_sender_verified);
+    notice->recipients[notice->recipient_count++] = ph_arena_bytes(&notice->arena, delivery->sender);
     return notice;
 }
 
@@ -257,7 +271,7 @@ static int check_recipient(struct ph_delivery *delivery, struct ph_bytes user, s
     }
     ph_outcome_add(delivery, (struct ph_outcome){"withheld", .user = user,
                                                  .recipient = ph_arena_strdup(&delivery->arena, address),
-                                                 .reason = ph_forwarding_reason(decision)});
+                                                 .reason = ph_forwarding_reason(decision), .owner = user});
     return ph_fail(&delivery->error, decision == PH_FORWARDING_SPAM ? PH_ECONFLICT : PH_EDENIED, "%s",
                    ph_forwarding_reason(decision));
 }
@@ -343,14 +357,15 @@ int ph_notice_add_notification(struct ph_delivery *delivery, unsigned index,
 
 /* ---- Rejections ---- */
 
-void ph_notice_add_rejection(struct ph_delivery *delivery, struct ph_bytes recipient, const char *reason)
+void ph_notice_add_rejection(struct ph_delivery *delivery, unsigned index, const char *reason)
 {
+    const struct ph_bytes recipient = delivery->recipients[index].address;
     const bool is_verified =
         ph_delivery_has(delivery, PH_ORIGIN_RELAYS) || delivery->verdict.is_sender_verified;
     if (delivery->sender.len == 0 || !is_verified || !ph_delivery_may_report(delivery)) {
         return;
     }
-    struct ph_notice *notice = ph_notice_add(delivery, "sieve-notice", 1);
+    struct ph_notice *notice = ph_notice_add_report(delivery, "sieve-notice", &delivery->recipients[index]);
     notice->kind = "reject";
     struct ph_arena *arena = &notice->arena;
     struct ph_buf *out = &notice->text;
@@ -362,7 +377,6 @@ void ph_notice_add_rejection(struct ph_delivery *delivery, struct ph_bytes recip
     if (!ph_address_split(recipient, &local, &domain) || !ph_utf8_is_ascii(domain)) {
         domain = ph_bytes_str(delivery->shared->options.hostname);
     }
-    notice->recipients[notice->recipient_count++] = ph_arena_bytes(arena, delivery->sender);
     ph_original_read(delivery->header, arena, &original);
     ph_buf_printf(out, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <%s>\r\n",
                   ph_arena_strdup(arena, domain), ph_arena_strdup(arena, delivery->sender));

@@ -25,19 +25,22 @@ struct ph_notice {
     struct ph_buf text;
 };
 
-/* Starts a notice with the origin PH_ENTRY_REPORT and no sender, about the message with the id TRACE. */
+/* Starts a notice of the site, with the origin PH_ENTRY_REPORT and no sender, about the message with the id TRACE. */
 struct ph_notice *ph_notice_new(struct ph_deliveries *deliveries, const char *trace, const char *event,
                                 size_t recipients_max);
 /* Hands NOTICE over to the thread that sends it. Never blocks. */
 void ph_notice_send_later(struct ph_notice *notice);
 /* Like ph_notice_new, for a notice that ph_notices_end sends. */
 struct ph_notice *ph_notice_add(struct ph_delivery *delivery, const char *event, size_t recipients_max);
+/* The same for a report to the sender, which the domain of the recipient ABOUT owns. */
+struct ph_notice *ph_notice_add_report(struct ph_delivery *delivery, const char *event,
+                                       const struct ph_delivery_recipient *about);
 
 /* Writes the notification of target INDEX. PH_EDENIED: a recipient cannot be reached; the delivery's error has the reason. */
 int ph_notice_add_notification(struct ph_delivery *delivery, unsigned index,
                                const struct ph_sieve_action *action, struct ph_bytes header) PH_MUST_USE;
-/* Writes the notice that RECIPIENT rejected the message, but only if the sender is known not to be forged. */
-void ph_notice_add_rejection(struct ph_delivery *delivery, struct ph_bytes recipient, const char *reason);
+/* Writes the notice that recipient INDEX rejected the message, but only if the sender is known not to be forged. */
+void ph_notice_add_rejection(struct ph_delivery *delivery, unsigned index, const char *reason);
 /* Sends or discards the notices. Never blocks. */
 void ph_notices_end(struct ph_delivery *delivery, bool is_stored);
 

@@ -106,8 +106,8 @@ void ph_report_prepare(struct ph_delivery *delivery)
         first++;
     }
     if (first < delivery->recipient_count) {
-        struct ph_notice *notice = ph_notice_add(delivery, "success-report", 1);
-        notice->recipients[notice->recipient_count++] = ph_arena_bytes(&notice->arena, delivery->sender);
+        struct ph_notice *notice =
+            ph_notice_add_report(delivery, "success-report", &delivery->recipients[first]);
         put_report(&notice->text, delivery, first, delivery->header);
     }
 }

@@ -9,6 +9,7 @@
 #include "account/address.h"
 #include "base/utf8.h"
 #include "delivery/notice/notice.h"
+#include "delivery/outgoing/owner.h"
 #include "delivery/policy/rules.h"
 #include "delivery/resume.h"
 
@@ -16,11 +17,10 @@ enum { ORIGINAL_MAX = 254 };
 
 enum way { DIRECT, MAPPED, ROUTED };
 
-/* A queue message while its recipients are listed. */
-struct envelope {
-    struct ph_queue_message message;
-    struct ph_outcome *about;
-    struct ph_bytes forwarder; /* the first local address that sends it on */
+/* A message that the postmaster is told about. */
+struct ph_held_message {
+    struct ph_queue_message message; /* without its recipients, and with the owner as its user */
+    struct ph_held_message *next;
 };
 
 static const char *or_empty(const char *text)
@@ -57,8 +57,28 @@ static void describe_origin(const struct ph_delivery *delivery, struct ph_queue_
     if (verdict->quarantine != NULL) {
         message->hold = PH_HOLD_QUARANTINE;
         origin->hold_text = verdict->quarantine;
+    } else if (delivery->outgoing.journal_fault != NULL) {
+        message->hold = PH_HOLD_JOURNAL;
+        origin->hold_text = delivery->outgoing.journal_fault;
     }
     message->is_held = message->hold != PH_HOLD_NONE;
+}
+
+static void note_hold(struct ph_delivery *delivery, const struct ph_queue_message *message)
+{
+    struct ph_held_message held = {*message, delivery->outgoing.held};
+    held.message.user = ph_queue_owner(message);
+    held.message.recipients = NULL;
+    delivery->outgoing.held = ph_arena_copy(&delivery->arena, &held, sizeof held);
+}
+
+static const char *hold_reason(struct ph_delivery *delivery, const struct ph_queue_message *message)
+{
+    return ph_arena_printf(&delivery->arena, "%s%s",
+                           message->hold == PH_HOLD_LIMIT        ? "sending limit: "
+                           : message->hold == PH_HOLD_QUARANTINE ? "quarantine: "
+                                                                 : "",
+                           message->origin.hold_text);
 }
 
 /* The copy joins the plan before the bounce, so it is in the queue by the time that the bounce is sent. */
@@ -81,6 +101,10 @@ int ph_enqueue_message(struct ph_delivery *delivery, struct ph_queue_message *me
     struct ph_queue *queue = delivery->shared->options.sending.queue;
     const struct ph_uuid *id = ph_arena_copy(&delivery->arena, &message->id, sizeof message->id);
     describe_origin(delivery, message);
+    const char *reason = message->is_held ? hold_reason(delivery, message) : NULL;
+    if (message->is_held && message->hold != PH_HOLD_ACCOUNT) {
+        note_hold(delivery, message);
+    }
     message->needs_utf8 = message->needs_utf8 || needs_utf8(message->sender);
     for (unsigned i = 0; i < message->recipient_count; i++) {
         struct ph_queue_recipient *recipient = &message->recipients[i];
@@ -93,9 +117,7 @@ int ph_enqueue_message(struct ph_delivery *delivery, struct ph_queue_message *me
         outcome.route_sender = ph_queue_route_sender(message);
         if (message->is_held) {
             outcome.event = "held";
-            outcome.reason = ph_arena_printf(&delivery->arena, "%s: %s",
-                                             message->hold == PH_HOLD_LIMIT ? "sending limit" : "quarantine",
-                                             message->origin.hold_text);
+            outcome.reason = reason;
         }
         ph_outcome_add(delivery, outcome);
     }
@@ -149,24 +171,35 @@ int ph_enqueue_is_sender_unproven(struct ph_delivery *delivery, bool *out_is_unp
                : is_sender_local(delivery, out_is_unproven);
 }
 
-int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_bytes forwarder, const char **out_sender)
+/* An owner without a domain uses that of the first local recipient. */
+static struct ph_bytes srs_domain(const struct ph_delivery *delivery, struct ph_bytes owner)
 {
+    struct ph_bytes domain = ph_term_domain(owner);
+    for (unsigned i = 0; domain.len == 0 && i < delivery->recipient_count; i++) {
+        domain = ph_term_domain(delivery->recipients[i].local);
+    }
+    return domain.len > 0 ? ph_bytes_from(domain, 1) : ph_bytes_str(delivery->shared->options.hostname);
+}
+
+int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_bytes owner, enum ph_sender_use use,
+                      const char **out_sender)
+{
+    const bool is_proven = ph_delivery_has(delivery, PH_ORIGIN_RELAYS) && use != PH_SENDER_EDITED;
     bool is_local = false;
-    bool is_unproven = false;
     *out_sender = qualified_sender(delivery);
-    int result = is_sender_local(delivery, &is_local);
-    result = result == PH_OK && is_local ? ph_enqueue_is_sender_unproven(delivery, &is_unproven) : result;
-    if (result != PH_OK || (is_local && !is_unproven)) {
+    if (use == PH_SENDER_KEPT || delivery->sender.len == 0 || (use == PH_SENDER_DIRECT && is_proven)) {
+        return PH_OK;
+    }
+    const int result = is_sender_local(delivery, &is_local);
+    if (result != PH_OK || (is_local ? is_proven : use == PH_SENDER_DIRECT)) {
         return result;
     }
     const struct ph_srs_key key = ph_sending_key(delivery->shared);
-    const struct ph_bytes domain = ph_bytes_from(ph_term_domain(forwarder), 1);
     struct ph_bytes rewritten;
     if (ph_srs_forward(&key, ph_sending_day(delivery->shared), ph_bytes_str(*out_sender),
-                       domain.len > 0 ? domain : ph_bytes_str(delivery->shared->options.hostname),
-                       &delivery->arena, &rewritten)) {
+                       srs_domain(delivery, owner), &delivery->arena, &rewritten)) {
         *out_sender = ph_arena_strdup(&delivery->arena, rewritten);
-    } else if (is_unproven) {
+    } else if (is_local) {
         *out_sender = "";
     }
     return PH_OK;
@@ -194,28 +227,27 @@ static unsigned notify_of(const struct ph_delivery_recipient *recipient)
                                                   : recipient->notify & ~(unsigned)PH_NOTIFY_SUCCESS;
 }
 
-static struct envelope new_envelope(struct ph_delivery *delivery)
+static struct ph_owned_copies new_copies(struct ph_delivery *delivery)
 {
     const struct ph_outgoing *outgoing = &delivery->outgoing;
     struct ph_arena *arena = &delivery->arena;
-    return (struct envelope){
-        .message = {.sender = qualified_sender(delivery),
-                    .user = ph_arena_strdup(arena, delivery->origin.account),
-                    .envelope_id = or_empty(outgoing->envelope_id),
-                    .ret = outgoing->ret,
-                    .is_8bit = outgoing->is_8bit,
-                    .needs_utf8 = outgoing->trace.is_utf8 && outgoing->has_utf8_header,
-                    .not_before_us = outgoing->not_before_us,
-                    .marks = ph_delivery_is_postponed(delivery) ? PH_QUEUE_UNEXPANDED : 0,
-                    .recipients =
-                        ph_arena_alloc(arena, outgoing->remotes.count * sizeof(struct ph_queue_recipient))},
-        .about = ph_arena_alloc(arena, outgoing->remotes.count * sizeof(struct ph_outcome)),
+    return (struct ph_owned_copies){
+        .envelope = {.user = ph_arena_strdup(arena, delivery->origin.account),
+                     .envelope_id = or_empty(outgoing->envelope_id),
+                     .ret = outgoing->ret,
+                     .is_8bit = outgoing->is_8bit,
+                     .needs_utf8 = outgoing->trace.is_utf8 && outgoing->has_utf8_header,
+                     .not_before_us = outgoing->not_before_us,
+                     .marks = ph_delivery_is_postponed(delivery) ? PH_QUEUE_UNEXPANDED : 0},
+        .content = &outgoing->sign.content,
+        .list = ph_arena_alloc(arena, outgoing->remotes.count * sizeof(struct ph_owned_copy)),
+        .owner = delivery->origin.owner,
+        .may_take_id = true,
     };
 }
 
-static void list_recipients(struct ph_delivery *delivery, enum way way, struct envelope *envelope)
+static void list_recipients(struct ph_delivery *delivery, enum way way, struct ph_owned_copies *copies)
 {
-    struct ph_queue_message *message = &envelope->message;
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
         const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
         if (recipient->remote_count == 0 || recipient->is_direct != (way == DIRECT) || recipient->is_loop ||
@@ -229,128 +261,108 @@ static void list_recipients(struct ph_delivery *delivery, enum way way, struct e
                 continue;
             }
             link->remote->is_listed = true;
-            envelope->forwarder = envelope->forwarder.len > 0 ? envelope->forwarder : recipient->local;
-            envelope->about[message->recipient_count] =
-                (struct ph_outcome){way == DIRECT ? "queued" : "forwarded", recipient->address,
-                                    way == DIRECT ? delivery->origin.account : link->forwarder,
-                                    .reason = way == ROUTED ? "it has a route" : NULL};
-            message->recipients[message->recipient_count++] =
-                (struct ph_queue_recipient){link->remote->address, original, notify_of(recipient)};
+            copies->list[copies->count++] =
+                (struct ph_owned_copy){{link->remote->address, original, notify_of(recipient)},
+                                       {way == DIRECT ? "queued" : "forwarded", recipient->address,
+                                        way == DIRECT ? delivery->origin.account : link->forwarder,
+                                        .reason = way == ROUTED ? "it has a route" : NULL},
+                                       way == MAPPED ? ph_owner_of_target(delivery, delivery->origin.account,
+                                                                          link->forwarder, link->source)
+                                                     : copies->owner};
         }
     }
 }
 
-/* A delayed message is counted when it is due. */
-static int apply_limits(struct ph_delivery *delivery, struct ph_queue_message *message)
+/* The outside recipients of a delayed message stay in it, so the limit holds that. */
+static void note_held_delayed(struct ph_delivery *delivery, struct ph_queue_message held)
+{
+    held.id = delivery->outgoing.resumed->id;
+    held.sender = delivery->outgoing.resumed->sender;
+    held.recipient_count = delivery->outgoing.left_in_queue;
+    describe_origin(delivery, &held);
+    note_hold(delivery, &held);
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
+        if (recipient->is_direct) {
+            ph_outcome_add(delivery, (struct ph_outcome){"held", recipient->address, delivery->origin.account,
+                                                         .recipient = recipient->remotes[0].remote->address,
+                                                         .reason = hold_reason(delivery, &held),
+                                                         .id = &delivery->outgoing.resumed->id});
+        }
+    }
+}
+
+/* Admits the copies of the origin's own owner. A delayed message is counted when it is due. */
+static int admit_own(struct ph_delivery *delivery, struct ph_owned_copies *copies)
 {
     struct ph_outgoing *outgoing = &delivery->outgoing;
-    const unsigned count = message->recipient_count + (outgoing->is_admitted ? 0 : outgoing->left_in_queue);
-    if (count == 0 || !ph_delivery_has(delivery, PH_ORIGIN_LIMITED) || delivery->origin.account.len == 0 ||
-        ph_delivery_is_postponed(delivery)) {
+    const unsigned delayed = outgoing->is_admitted ? 0 : outgoing->left_in_queue;
+    unsigned count = delayed;
+    if (delivery->origin.account.len > 0 && !ph_delivery_has(delivery, PH_ORIGIN_LIMITED)) {
         return PH_OK;
     }
-    const int result = ph_sending_take(delivery, delivery->origin.account, count, &outgoing->limit);
-    if (outgoing->limit != NULL) {
-        outgoing->held_count = count;
-        message->hold = PH_HOLD_LIMIT;
-        message->origin.hold_text = outgoing->limit;
+    for (unsigned i = 0; i < copies->count; i++) {
+        count += ph_bytes_eq(copies->list[i].owner, copies->owner) ? 1 : 0;
     }
-    for (unsigned i = 0;
-         outgoing->limit != NULL && outgoing->resumed != NULL && i < delivery->recipient_count; i++) {
-        const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
-        if (recipient->is_direct && !outgoing->is_admitted) { /* it stays in the delayed message */
-            ph_outcome_add(
-                delivery, (struct ph_outcome){"held", recipient->address, delivery->origin.account,
-                                              .recipient = recipient->remotes[0].remote->address,
-                                              .reason = ph_arena_printf(&delivery->arena, "sending limit: %s",
-                                                                        outgoing->limit),
-                                              .id = &outgoing->resumed->id});
-        }
+    const int result = ph_owner_admit(delivery, copies->owner, count, &copies->envelope);
+    outgoing->limit = copies->envelope.hold == PH_HOLD_LIMIT ? copies->envelope.origin.hold_text : NULL;
+    if (outgoing->limit != NULL && delayed > 0) {
+        note_held_delayed(delivery, copies->envelope);
     }
     return result;
 }
 
-/* The first message has the id that the client is told. */
-static int add_envelope(struct ph_delivery *delivery, struct envelope *envelope)
-{
-    struct ph_outgoing *outgoing = &delivery->outgoing;
-    if (envelope->message.recipient_count == 0) {
-        return PH_OK;
-    }
-    envelope->message.id =
-        outgoing->has_used_id ? ph_uuid_gen_next(delivery->shared->options.ids) : delivery->id;
-    outgoing->has_used_id = true;
-    return ph_enqueue_message(delivery, &envelope->message, &outgoing->sign.content, envelope->about);
-}
-
-/* Mail with a direct recipient keeps its sender, unless that is unproven: a milter can add such a recipient to a stranger's mail.
- * A postponed message passes here again. */
-static int choose_sender(struct ph_delivery *delivery, struct envelope *envelope, bool is_only_forwarded)
-{
-    bool is_rewritten = is_only_forwarded;
-    if (envelope->message.recipient_count == 0 || ph_delivery_is_postponed(delivery)) {
-        return PH_OK;
-    }
-    const int result = is_rewritten ? PH_OK : ph_enqueue_is_sender_unproven(delivery, &is_rewritten);
-    for (unsigned i = 0; envelope->forwarder.len == 0 && i < delivery->recipient_count; i++) {
-        envelope->forwarder = delivery->recipients[i].local;
-    }
-    return result == PH_OK && is_rewritten
-               ? ph_enqueue_sender(delivery, envelope->forwarder, &envelope->message.sender)
-               : result;
-}
-
+/* A milter can add a direct recipient to a stranger's mail. A postponed message passes here again. */
 int ph_enqueue(struct ph_delivery *delivery)
 {
     if (delivery->outgoing.remotes.count == 0) {
         return PH_OK;
     }
-    struct envelope outside = new_envelope(delivery);
-    struct envelope routed = new_envelope(delivery);
+    struct ph_owned_copies outside = new_copies(delivery);
+    struct ph_owned_copies routed = new_copies(delivery);
+    const bool is_postponed = ph_delivery_is_postponed(delivery);
     list_recipients(delivery, DIRECT, &outside);
-    const bool is_only_forwarded = outside.message.recipient_count == 0;
+    outside.sender_use = is_postponed        ? PH_SENDER_KEPT
+                         : outside.count > 0 ? PH_SENDER_DIRECT
+                                             : PH_SENDER_FORWARDED;
     list_recipients(delivery, MAPPED, &outside);
     list_recipients(delivery, ROUTED, &routed);
-    routed.message.marks |= PH_QUEUE_ROUTED;
-    int result = choose_sender(delivery, &outside, is_only_forwarded);
-    result = result == PH_OK ? apply_limits(delivery, &outside.message) : result;
-    result = result == PH_OK ? add_envelope(delivery, &outside) : result;
-    return result == PH_OK ? add_envelope(delivery, &routed) : result;
+    routed.sender_use = PH_SENDER_KEPT;
+    routed.envelope.marks |= PH_QUEUE_ROUTED;
+    int result = is_postponed ? PH_OK : admit_own(delivery, &outside);
+    result = result == PH_OK ? ph_owner_enqueue(delivery, &outside) : result;
+    return result == PH_OK ? ph_owner_enqueue(delivery, &routed) : result;
 }
 
 /* ---- After the plan ---- */
 
-static void report_hold(struct ph_delivery *delivery)
+static void report_holds(struct ph_delivery *delivery)
 {
-    const struct ph_outgoing *outgoing = &delivery->outgoing;
-    struct ph_queue_message held = {
-        .id = outgoing->resumed != NULL && !outgoing->has_used_id ? outgoing->resumed->id : delivery->id,
-        .sender = qualified_sender(delivery),
-        .user = ph_arena_strdup(&delivery->arena, delivery->origin.account),
-        .hold = PH_HOLD_LIMIT,
-        .origin.hold_text = outgoing->limit};
-    describe_origin(delivery, &held);
-    if (outgoing->limit != NULL) {
-        char id[PH_UUID_TEXT_LEN + 1];
-        struct ph_log_line line;
-        atomic_fetch_add(&delivery->shared->sending->held_by_limit, 1);
-        ph_uuid_format(&held.id, id);
-        ph_log_begin(&line, delivery->shared->options.log, PH_LOG_WARNING, "sending-limit");
-        ph_log_str(&line, "id", id);
-        ph_log_str(&line, "user", held.user);
-        ph_log_u64(&line, "recipients", outgoing->held_count);
-        ph_log_str(&line, "limit", outgoing->limit);
-        ph_log_end(&line);
+    for (const struct ph_held_message *held = delivery->outgoing.held; held != NULL; held = held->next) {
+        const struct ph_queue_message *message = &held->message;
+        if (message->hold == PH_HOLD_LIMIT) {
+            char id[PH_UUID_TEXT_LEN + 1];
+            struct ph_log_line line;
+            atomic_fetch_add(&delivery->shared->sending->held_by_limit, 1);
+            ph_uuid_format(&message->id, id);
+            ph_log_begin(&line, delivery->shared->options.log, PH_LOG_WARNING, "sending-limit");
+            ph_log_str(&line, "id", id);
+            ph_log_str(&line, "user", message->user);
+            ph_log_u64(&line, "recipients", message->recipient_count);
+            ph_log_str(&line, "limit", message->origin.hold_text);
+            ph_log_end(&line);
+        }
+        ph_deliveries_report_hold(delivery->shared, message);
     }
-    ph_deliveries_report_hold(delivery->shared, &held);
 }
 
 int ph_enqueue_confirm(struct ph_delivery *delivery)
 {
-    const struct ph_outgoing *outgoing = &delivery->outgoing;
-    if (outgoing->limit != NULL || (delivery->verdict.quarantine != NULL && outgoing->has_used_id)) {
-        report_hold(delivery);
+    report_holds(delivery);
+    for (struct ph_delivery *copy = delivery->journal_copies; copy != NULL; copy = copy->next) {
+        report_holds(copy);
     }
-    return outgoing->has_queued ? ph_queue_confirm(delivery->shared->options.sending.queue, &delivery->error)
-                                : PH_OK;
+    return delivery->outgoing.has_queued
+               ? ph_queue_confirm(delivery->shared->options.sending.queue, &delivery->error)
+               : PH_OK;
 }

@@ -2,6 +2,7 @@
 /* The rules for mail that leaves without a person sending it: by a forward, an alias, a redirect or a notification. */
 #include "delivery/filing/compiled.h"
 #include "delivery/intake/intake.h"
+#include "delivery/outgoing/owner.h"
 #include "delivery/policy/policy.h"
 
 enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_bytes user,
@@ -11,6 +12,9 @@ enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_
     /* These two keys together were the way to ban forwarding, so they also stop notify. */
     const bool is_allowed = !is_script || options->sending.lets_users_forward ||
                             ph_compiled_scripts_may_redirect(delivery->shared->scripts);
+    if (ph_owner_is_suspended(delivery, user)) {
+        return PH_FORWARDING_SUSPENDED;
+    }
     if (user.len > 0 &&
         !ph_policy_may_forward(options->accounts, user, address, is_allowed, &delivery->lookup)) {
         return PH_FORWARDING_BANNED;
@@ -27,8 +31,9 @@ enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_
 
 const char *ph_forwarding_reason(enum ph_forwarding decision)
 {
-    return decision == PH_FORWARDING_SPAM
-               ? "spam is not forwarded (spam-forwarding)"
+    return decision == PH_FORWARDING_SPAM ? "spam is not forwarded (spam-forwarding)"
+           : decision == PH_FORWARDING_SUSPENDED
+               ? "the user or their domain is suspended"
                : "forwarding to outside addresses is not allowed (outside-forwarding)";
 }
 
@@ -69,9 +74,11 @@ static bool apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient 
                 delivery->targets.list[targets[k]].named_by = mark;
             }
         }
-        ph_outcome_add(delivery, (struct ph_outcome){"withheld", recipient->address, link.forwarder,
-                                                     .recipient = link.remote->address,
-                                                     .reason = ph_forwarding_reason(decision)});
+        ph_outcome_add(delivery,
+                       (struct ph_outcome){
+                           "withheld", recipient->address, link.forwarder, .recipient = link.remote->address,
+                           .reason = ph_forwarding_reason(decision),
+                           .owner = ph_owner_of_target(delivery, PH_BYTES(""), link.forwarder, link.source)});
         if (link.forwarder.len > 0) {
             add_target(delivery, recipient, mark, link.forwarder);
         }

@@ -3,8 +3,10 @@
  * The journal copy: a report with the envelope, and the message as its attachment. It is a delivery of its own that joins the plan
  * of the message, so both are stored or neither is.
  *
- * The sender's journal lists all recipients. Any other lists only its own, so one domain learns nothing about another's.
+ * The sender's journal lists all recipients. Any other lists only its own, so one domain learns nothing about another's. Where an
+ * address of an isolated domain leads stays private too: a journal of another customer lists only that address.
  */
+#include "account/domain_settings.h"
 #include "delivery/filing/filing.h"
 #include "delivery/header_text.h"
 #include "delivery/notice/original.h"
@@ -18,6 +20,7 @@ struct journal {
     bool has_sender;
     struct ph_buf recipients;
     struct journal *next;
+    const struct ph_delivery_recipient *hidden; /* the last one that was listed without its destinations */
 };
 
 struct journals {
@@ -70,25 +73,92 @@ static void add_sender(struct journals *journals)
     }
 }
 
-/* Lists DESTINATION, which is reached by the address VIA, in the journals of the sender, of VIA and of USER. */
-static void add_line(struct journals *journals, struct ph_bytes destination,
-                     const struct ph_delivery_recipient *via, const char *how, struct ph_bytes user)
+static void put_line(struct journal *journal, struct ph_bytes destination, const char *how,
+                     struct ph_bytes source)
 {
+    ph_buf_str(&journal->recipients, "Recipient: ");
+    ph_buf_bytes(&journal->recipients, destination);
+    if (!ph_bytes_ieq(source, destination)) {
+        ph_buf_printf(&journal->recipients, ", %s: ", how);
+        ph_buf_bytes(&journal->recipients, source);
+    }
+    ph_buf_str(&journal->recipients, "\r\n");
+}
+
+/* An alias belongs to its own domain, whoever gets its mail. Only a user of that domain can exempt it. */
+static struct journal *journal_of_domain(struct journals *journals, struct ph_bytes owner,
+                                         struct ph_bytes address)
+{
+    const struct ph_bytes domain = ph_domain_of(owner);
+    const bool is_owners = domain.len == 0 || ph_bytes_eq(domain, ph_domain_of(address));
+    return journal_of(journals, is_owners ? owner : PH_BYTES(""), address);
+}
+
+/* Lists DESTINATION, which is reached by the address VIA, in the journals of the sender, of VIA and of USER. HOLDER is the local
+ * address that is DESTINATION, or that names it. */
+static void add_line(struct journals *journals, struct ph_bytes destination,
+                     const struct ph_delivery_recipient *via, const char *how, struct ph_bytes user,
+                     struct ph_bytes holder)
+{
+    const struct ph_delivery *delivery = journals->delivery;
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
     const struct journal *of_address = via == NULL ? NULL : journal_of(journals, via->owner, via->local);
+    const struct journal *of_domain =
+        via == NULL ? NULL : journal_of_domain(journals, via->owner, via->local);
     const struct journal *of_user = journal_of(journals, user, PH_BYTES(""));
-    const struct ph_bytes source = via != NULL ? via->address : user;
+    const struct journal *of_holder = user.len > 0 ? of_user : journal_of(journals, user, holder);
     for (struct journal *journal = journals->first; journal != NULL; journal = journal->next) {
-        if (journal->has_sender || journal == of_address || journal == of_user) {
-            ph_buf_str(&journal->recipients, "Recipient: ");
-            ph_buf_bytes(&journal->recipients, destination);
-            if (!ph_bytes_ieq(source, destination)) {
-                ph_buf_printf(&journal->recipients, ", %s: ", how);
-                ph_buf_bytes(&journal->recipients, source);
-            }
-            ph_buf_str(&journal->recipients, "\r\n");
+        const bool has_address = via != NULL && (journal == of_address || journal == of_domain);
+        if (!journal->has_sender && !has_address && journal != of_user) {
+            continue;
+        }
+        const struct ph_bytes reader = has_address                        ? via->local
+                                       : delivery->origin.account.len > 0 ? delivery->origin.account
+                                                                          : delivery->sender;
+        if (journal == of_holder || !ph_domains_are_apart(accounts, reader, holder)) {
+            put_line(journal, destination, how, via != NULL ? via->address : user);
+        } else if (via != NULL && journal->hidden != via) {
+            journal->hidden = via;
+            put_line(journal, via->address, "", via->address);
         }
     }
     ph_arena_reset(&journals->delivery->lookup);
+}
+
+/* Lists an address that the message only passed through, in a journal that would otherwise get no copy. */
+static void add_passed(struct journals *journals, const struct ph_passed_address *passed)
+{
+    for (; passed != NULL; passed = passed->next) {
+        struct journal *journal = journal_of_domain(journals, passed->user, passed->address);
+        if (journal != NULL && journal->recipients.len == 0) {
+            put_line(journal, passed->address, "", passed->address);
+        }
+        ph_arena_reset(&journals->delivery->lookup);
+    }
+}
+
+struct ph_passed_address *ph_journal_keep_passed(struct ph_delivery *delivery,
+                                                 const struct ph_targets *targets,
+                                                 struct ph_passed_address *list)
+{
+    struct ph_arena *arena = &delivery->arena;
+    if (targets->passed == NULL || !ph_rules_exist(delivery->shared->options.accounts, PH_RULE_SETTING)) {
+        return list;
+    }
+    for (const struct ph_passed_address *one = targets->passed; one != NULL; one = one->next) {
+        const struct ph_passed_address kept = {
+            ph_arena_bytes(arena, one->address),
+            ph_arena_bytes(arena, one->user.len > 0 ? one->user : targets->owner), list};
+        list = ph_arena_copy(arena, &kept, sizeof kept);
+    }
+    return list;
+}
+
+static bool is_journaled(const struct ph_delivery *delivery, unsigned index)
+{
+    const struct ph_delivery_recipient *recipient = &delivery->recipients[index];
+    return !recipient->is_removed && !(recipient->is_direct && delivery->outgoing.is_admitted) &&
+           ph_delivery_recipient_result(delivery, index) == PH_OK;
 }
 
 static void add_recipients(struct journals *journals)
@@ -96,35 +166,42 @@ static void add_recipients(struct journals *journals)
     const struct ph_delivery *delivery = journals->delivery;
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
         const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
-        if (recipient->is_removed || (recipient->is_direct && delivery->outgoing.is_admitted) ||
-            ph_delivery_recipient_result(delivery, i) != PH_OK) {
+        if (!is_journaled(delivery, i)) {
             continue;
         }
         if (recipient->is_discarded) {
-            add_line(journals, recipient->address, recipient, "", PH_BYTES(""));
+            add_line(journals, recipient->address, recipient, "", PH_BYTES(""), PH_BYTES(""));
         }
         for (unsigned k = 0; k < recipient->target_count; k++) {
             const struct ph_bytes user = delivery->targets.list[recipient->targets[k]].target.user;
             const bool is_forwarded = recipient->owner.len > 0 && !ph_bytes_eq(recipient->owner, user);
-            add_line(journals, user, recipient, is_forwarded ? "Forwarded" : "Expanded", user);
+            add_line(journals, user, recipient, is_forwarded ? "Forwarded" : "Expanded", user, user);
         }
         for (unsigned k = 0; k < recipient->remote_count; k++) {
             const struct ph_remote_link *link = &recipient->remotes[k];
             add_line(journals, ph_bytes_str(link->remote->address), recipient,
-                     link->forwarder.len > 0 ? "Forwarded" : "Expanded", link->forwarder);
+                     link->forwarder.len > 0 ? "Forwarded" : "Expanded", link->forwarder, link->source);
         }
     }
     for (unsigned i = 0; i < delivery->targets.count; i++) {
         const struct ph_delivery_target *target = &delivery->targets.list[i];
         if (target->named_by == 0 && target->resolved_at == 0 && !ph_delivery_target_is_out(target)) {
-            add_line(journals, target->target.user, NULL, "", target->target.user);
+            add_line(journals, target->target.user, NULL, "", target->target.user, target->target.user);
         }
         for (const struct ph_filing_event *event = target->filing == NULL ? NULL : target->filing->events;
              event != NULL; event = event->next) {
             if (strcmp(event->name, "redirected") == 0) {
-                add_line(journals, ph_bytes_str(event->recipient), NULL, "Forwarded", target->target.user);
+                add_line(journals, ph_bytes_str(event->recipient), NULL, "Forwarded", target->target.user,
+                         target->target.user);
             }
         }
+    }
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        add_passed(journals, is_journaled(delivery, i) ? delivery->recipients[i].passed : NULL);
+    }
+    for (unsigned i = 0; i < delivery->targets.count; i++) {
+        const struct ph_filing *filing = delivery->targets.list[i].filing;
+        add_passed(journals, filing == NULL ? NULL : filing->passed);
     }
 }
 
@@ -199,45 +276,32 @@ static int fail(struct ph_delivery *delivery, struct ph_bytes address, const str
                    ph_arena_strdup(&delivery->arena, address), reason->text);
 }
 
-/* Starts the copy for JOURNAL in *OUT_COPY, which the caller owns even after an error. */
-static int begin_copy(struct ph_delivery *delivery, const struct journal *journal, bool is_dry_run,
-                      struct ph_delivery **out_copy)
+/* Gives COPY its recipient. If the journal takes no mail, the copy is held, so that the message is not deferred for all recipients.
+ * The name of a removed user may have a new holder, so that copy is held for the postmaster. */
+static int address_copy(struct ph_delivery *copy, const struct journal *journal)
 {
-    const struct ph_origin origin = {.entry = PH_ENTRY_JOURNAL, .by.trace = delivery->origin.by.trace};
-    struct ph_delivery *copy = ph_delivery_new(delivery->shared, &origin, PH_BYTES(""));
     const struct ph_bytes address =
-        ph_term_name(delivery->shared->options.accounts, journal->setting, &copy->arena);
+        ph_term_name(copy->shared->options.accounts, journal->setting, &copy->arena);
     struct ph_error reason = {0};
     unsigned index;
-    copy->is_dry_run = is_dry_run;
-    *out_copy = copy;
-    const int result = address.len == 0 ? ph_fail(&reason, PH_ENOTFOUND, "its user was removed")
+    const int result = address.len == 0 ? ph_fail(&reason, PH_ENOTFOUND, "the journal's user was removed")
                                         : ph_delivery_add_recipient(copy, address, &index, &reason);
-    return result == PH_OK ? PH_OK : fail(delivery, address, &reason);
-}
-
-int ph_journal_check(struct ph_delivery *delivery)
-{
-    int result = PH_OK;
-    if (delivery->targets.count < 2) {
+    if (result == PH_OK) {
         return PH_OK;
     }
-    const struct journals journals = find_journals(delivery);
-    for (const struct journal *one = journals.first; result == PH_OK && one != NULL; one = one->next) {
-        struct ph_delivery *copy;
-        result = begin_copy(delivery, one, true, &copy);
-        ph_delivery_free(&copy);
-    }
-    release_journals(&journals);
-    return result;
+    copy->outgoing.journal_fault = ph_arena_strdup(&copy->arena, ph_bytes_str(reason.text));
+    copy->verdict.holds_all = true;
+    return ph_delivery_add_unresolved(copy, address.len > 0 ? address : PH_BYTES("postmaster"), &reason);
 }
 
 static int add_copy(struct ph_delivery *delivery, const struct journal *journal)
 {
-    struct ph_delivery *copy;
-    int result = begin_copy(delivery, journal, delivery->is_dry_run, &copy);
+    const struct ph_origin origin = {.entry = PH_ENTRY_JOURNAL, .by.trace = delivery->origin.by.trace};
+    struct ph_delivery *copy = ph_delivery_new(delivery->shared, &origin, PH_BYTES(""));
+    copy->is_dry_run = delivery->is_dry_run;
     copy->next = delivery->journal_copies;
     delivery->journal_copies = copy;
+    int result = address_copy(copy, journal);
     if (result != PH_OK) {
         return result;
     }

@@ -15,6 +15,7 @@
 #include "mailauth/signer.h"
 
 struct ph_delivery_recipient;
+struct ph_held_message;
 struct ph_sending_limits;
 
 /* An address to queue for. It appears once in a delivery, however many recipients lead to it. */
@@ -29,8 +30,9 @@ struct ph_remote {
 /* How a recipient leads to a remote address. */
 struct ph_remote_link {
     struct ph_remote *remote;
-    struct ph_bytes forwarder; /* as in struct ph_outside_target */
+    struct ph_bytes forwarder; /* these three are as in struct ph_outside_target */
     bool is_routed;
+    struct ph_bytes source;
 };
 
 /* Zeroed at the start of a delivery. Everything but `normalized` is in the delivery's arena. */
@@ -52,10 +54,11 @@ struct ph_outgoing {
     struct ph_spool *normalized; /* NULL: the delivery's spool has CRLF line endings */
     bool is_8bit;
     bool has_utf8_header;
-    bool has_used_id;    /* a queue message has the delivery's id */
-    bool has_queued;     /* any message, also a redirect or a journal copy */
-    const char *limit;   /* the name of the sending limit that holds the message; NULL: none */
-    unsigned held_count; /* recipients */
+    bool has_used_id;  /* a queue message has the delivery's id */
+    bool has_queued;   /* any message, also a redirect or a journal copy */
+    const char *limit; /* the name of the sending limit that holds the origin's own message; NULL: none */
+    struct ph_held_message *held; /* to report once the plan is stored */
+    const char *journal_fault;    /* why this journal copy is held; NULL: it is not */
 };
 
 /* What all deliveries share while sending is on. */
@@ -78,8 +81,8 @@ struct ph_srs_key ph_sending_key(struct ph_deliveries *deliveries);
 unsigned ph_sending_day(const struct ph_deliveries *deliveries);
 /* Reports whether ADDRESS is the postmaster at this server's host name, from whom its own notices come. */
 bool ph_deliveries_is_host_postmaster(const struct ph_deliveries *deliveries, struct ph_bytes address);
-/* Counts RECIPIENTS toward the limits of ACCOUNT and of its domain, like ph_sending_limits_take. */
-int ph_sending_take(struct ph_delivery *delivery, struct ph_bytes account, unsigned recipients,
+/* Counts RECIPIENTS toward the limits of OWNER (owner.h) and of its domain, like ph_sending_limits_take. */
+int ph_sending_take(struct ph_delivery *delivery, struct ph_bytes owner, unsigned recipients,
                     const char **out_limit) PH_MUST_USE;
 
 /* ---- expand/remote.c ---- */
@@ -105,7 +108,12 @@ void ph_remotes_postpone(struct ph_delivery *delivery);
 
 /* ---- forwarding.c ---- */
 
-enum ph_forwarding { PH_FORWARDING_ALLOWED, PH_FORWARDING_SPAM, PH_FORWARDING_BANNED };
+enum ph_forwarding {
+    PH_FORWARDING_ALLOWED,
+    PH_FORWARDING_SPAM,
+    PH_FORWARDING_BANNED,
+    PH_FORWARDING_SUSPENDED
+};
 
 /* Decides whether mail may go on to the outside ADDRESS by a forward or a script of USER, or if that is empty, by the alias SOURCE. */
 enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_bytes user,
@@ -125,6 +133,13 @@ bool ph_queued_copy_sign(struct ph_delivery *delivery,
 
 /* ---- enqueue.c: the only way into the queue ---- */
 
+enum ph_sender_use {
+    PH_SENDER_KEPT,      /* the message waits, or goes to a next hop of the site */
+    PH_SENDER_DIRECT,    /* a local sender is rewritten unless it is proven */
+    PH_SENDER_FORWARDED, /* so is an outside sender, so that the copy passes SPF */
+    PH_SENDER_EDITED,    /* every sender is rewritten, because a user has changed the message */
+};
+
 /* Adds the queue messages for the delivery's remote addresses to its plan. */
 int ph_enqueue(struct ph_delivery *delivery) PH_MUST_USE;
 /* Completes MESSAGE with the origin and the verdict, and adds it to the plan. ABOUT has an outcome for each recipient. */
@@ -132,9 +147,8 @@ int ph_enqueue_message(struct ph_delivery *delivery, struct ph_queue_message *me
                        const struct ph_blob_content *content, const struct ph_outcome *about) PH_MUST_USE;
 /* Reports whether the sender is a local address that nothing vouches for. Errors are in the delivery's error. */
 int ph_enqueue_is_sender_unproven(struct ph_delivery *delivery, bool *out_is_unproven) PH_MUST_USE;
-/* Finds the sender of a copy that the local address FORWARDER sends on. An outside one is rewritten, so that the copy passes SPF. An
- * unproven local one is rewritten, so that the copy does not pass as that sender's. */
-int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_bytes forwarder,
+/* Finds the envelope sender of a copy of OWNER. A rewritten one is in the owner's domain. */
+int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_bytes owner, enum ph_sender_use use,
                       const char **out_sender) PH_MUST_USE;
 /* Call after the plan has succeeded. Returns the result of the delivery. */
 int ph_enqueue_confirm(struct ph_delivery *delivery) PH_MUST_USE;
@@ -142,9 +156,12 @@ int ph_enqueue_confirm(struct ph_delivery *delivery) PH_MUST_USE;
 /* ---- journal_copy.c ---- */
 
 bool ph_journal_is_wanted(struct ph_delivery *delivery);
-/* Fails if a journal address takes no mail. A large group is stored in batches, and each retry would repeat the earlier ones. */
-int ph_journal_check(struct ph_delivery *delivery) PH_MUST_USE;
-/* Adds one copy for each journal that covers the sender or a recipient to the delivery's plan. */
+/* Copies the addresses through which TARGETS were reached to the front of LIST, if the site may have a journal. */
+struct ph_passed_address *ph_journal_keep_passed(struct ph_delivery *delivery,
+                                                 const struct ph_targets *targets,
+                                                 struct ph_passed_address *list);
+/* Adds one copy for each journal that covers the sender or a recipient to the delivery's plan. A copy whose address takes no mail
+ * is held in the queue. */
 int ph_journal_copies_add(struct ph_delivery *delivery) PH_MUST_USE;
 
 #endif

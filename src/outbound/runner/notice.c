@@ -5,6 +5,7 @@
  */
 #include "delivery/expand/queued_names.h"
 #include "delivery/outgoing/sending.h"
+#include "delivery/policy/rules.h"
 #include "outbound/runner/runner-private.h"
 
 enum { ENTRIES_MAX = 1000 }; /* per DSN, which keeps it under the message size limit */
@@ -61,6 +62,20 @@ static int submit(struct ph_delivery *delivery, const struct ph_dsn *dsn, struct
     return result;
 }
 
+/* Releases that stored no origin set the user only for a submission. */
+static struct ph_origin origin_of_report(const struct ph_queue_message *message)
+{
+    const struct ph_queue_origin *cause = &message->origin;
+    return (struct ph_origin){
+        .entry = PH_ENTRY_REPORT,
+        .by.trace = cause->trace[0] == '\0' ? NULL : cause->trace,
+        .owner = ph_term_domain(ph_bytes_str(ph_queue_owner(message))),
+        .has_proven_recipient =
+            cause->entry == PH_ENTRY_UNKNOWN
+                ? message->user[0] != '\0'
+                : ph_origin_proves_sender(cause->entry, (message->marks & PH_QUEUE_SENDER_VERIFIED) != 0)};
+}
+
 static int deliver(struct ph_undeliverable *mail, struct ph_error *err)
 {
     static const enum ph_runner_notice notices[] = {
@@ -71,8 +86,7 @@ static int deliver(struct ph_undeliverable *mail, struct ph_error *err)
     };
     struct ph_attempt *attempt = mail->attempt;
     const struct ph_dsn *dsn = mail->dsn;
-    const char *trace = dsn->message->origin.trace;
-    const struct ph_origin origin = {.entry = PH_ENTRY_REPORT, .by.trace = trace[0] == '\0' ? NULL : trace};
+    const struct ph_origin origin = origin_of_report(dsn->message);
     struct ph_delivery *delivery =
         ph_delivery_new(attempt->runner->options.deliveries, &origin, PH_BYTES(""));
     ph_delivery_set_hold_copy(delivery, ph_undeliverable_add, mail);

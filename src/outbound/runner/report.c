@@ -72,7 +72,8 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
                              .trace = message->origin.trace[0] == '\0' ? NULL : message->origin.trace,
                              .message_id = message->origin.message_id};
     const struct ph_access server = {.is_administrator = true, .by = &by};
-    const char *user = message->user[0] != '\0' ? message->user : message->sender;
+    const char *owner = ph_queue_account(message);
+    const char *user = owner[0] != '\0' || message->user[0] != '\0' ? owner : message->sender;
     const bool is_repeated =
         result == PH_RUNNER_DEFERRED &&
         attempt->recipients[outcome->recipient].last_reply == ph_report_hash_reply(&outcome->result);

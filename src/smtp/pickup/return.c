@@ -61,7 +61,8 @@ static int send_to(struct ph_pickup_attempt *attempt, const char *address, struc
                    struct ph_error *err)
 {
     static const struct ph_trace trace = {.protocol = "local", .tls = "", .is_utf8 = true};
-    const struct ph_origin origin = {.entry = PH_ENTRY_REPORT, .by = {.trace = attempt->trace}};
+    const struct ph_origin origin = {
+        .entry = PH_ENTRY_REPORT, .by = {.trace = attempt->trace}, .has_proven_recipient = true};
     struct ph_delivery *delivery =
         ph_delivery_new(attempt->options->context->deliveries, &origin, PH_BYTES(""));
     struct ph_buf text = PH_BUF(SIZE_MAX / 2);

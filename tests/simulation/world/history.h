@@ -113,6 +113,8 @@ struct sim_event {
     const char *folder_id;
     uint64_t uid_validity, uid_next, highest_modseq;
     PH_ARRAY(struct sim_item) items;
+    const char *sender;  /* of the envelope */
+    unsigned replies_to; /* the message that an automatic reply answers */
 };
 
 struct sim_effect {
@@ -179,7 +181,9 @@ void sim_judge_mail(int64_t audit_start);
 /* Who an accepted message is for. */
 struct sim_recipients {
     sim_set possible;
-    bool is_certain; /* all of them, once each */
+    bool is_certain;    /* all of them, once each */
+    sim_set addressed;  /* the people whose address it had, whatever they do with it */
+    sim_set forwarders; /* those of them who may forward or redirect it */
 };
 struct sim_recipients sim_recipients_of(const struct sim_event *origin);
 /* Returns the event that brought message NUMBER in. */

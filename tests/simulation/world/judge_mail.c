@@ -11,19 +11,33 @@ static const struct sim_event *event_at(size_t index)
 
 /* ---- Recipients ---- */
 
+/* The forward of a user who has left is the administrator's. A removal ends the suspension before the forwards. */
+static bool may_send(sim_set person, const struct sim_event *during)
+{
+    return sim_values(SIM_SUSPENDED, "", person, during) != SIM_ON ||
+           sim_values(SIM_CLOSED, "", person, during) != SIM_OFF ||
+           sim_values(SIM_EXISTS, "", person, during) != SIM_ON;
+}
+
+/* A suspended user keeps the mail that they would forward. */
 static void add_person(struct sim_recipients *to, sim_set person, const struct sim_event *origin)
 {
     const sim_set exists = sim_values(SIM_EXISTS, "", person, origin);
     const sim_set forwards = sim_values(SIM_FORWARDS, "", person, origin);
     const sim_set redirects = sim_values(SIM_REDIRECTS, "", person, origin);
+    const sim_set suspended = sim_values(SIM_SUSPENDED, "", person, origin);
+    const bool sends_on = ((forwards | redirects) & SIM_ON) != 0;
     if (exists == SIM_OFF) {
         return;
     }
     to->is_certain &= exists == SIM_ON && sim_is_one(forwards) && sim_is_one(redirects) &&
                       (to->possible & person) == 0 && sim_values(SIM_CLOSED, "", person, origin) == SIM_OFF &&
                       (!origin->is_spam || sim_values(SIM_BLOCKS, "", person, origin) == SIM_OFF);
-    to->possible |= (forwards & SIM_OFF) != 0 ? person : 0;
-    to->possible |= ((forwards | redirects) & SIM_ON) != 0 ? SIM_OUTSIDE : 0;
+    to->is_certain &= !sends_on || sim_is_one(suspended);
+    to->possible |= (forwards & SIM_OFF) != 0 || (suspended & SIM_ON) != 0 ? person : 0;
+    to->possible |= sends_on && may_send(person, origin) ? SIM_OUTSIDE : 0;
+    to->addressed |= person;
+    to->forwarders |= sends_on ? person : 0;
 }
 
 static void add_address(struct sim_recipients *to, const char *name, const struct sim_event *origin,
@@ -342,14 +356,43 @@ static void judge_fate(const struct sim_event *origin, struct sim_recipients to,
     }
 }
 
+/* Only a submission keeps its sender. A forward gets an SRS address, and a notice none. */
+static void judge_sender(const struct sim_event *arrival)
+{
+    const struct sim_event *origin = arrival->is_notice ? NULL : sim_origin_of(arrival->message);
+    const bool is_right = origin == NULL ? arrival->sender[0] == '\0'
+                          : origin->kind == SIM_SUBMISSION_TO_OUTSIDE
+                              ? strcmp(arrival->sender, origin->sender) == 0
+                              : sim_starts(arrival->sender, "SRS0=");
+    if (!is_right) {
+        sim_violation("sender-not-owned", 0, "%s, from <%s>", arrival->text, arrival->sender);
+    }
+}
+
+static void judge_reply(const struct sim_event *arrival)
+{
+    const struct sim_event *origin = sim_origin_of(arrival->replies_to);
+    const struct sim_event since = {.start = origin->start, .end = arrival->end, .server = origin->server};
+    const sim_set addressed = sim_recipients_of(origin).addressed;
+    for (sim_set left = addressed; left != 0;) {
+        if (may_send(sim_take(&left), &since)) {
+            return;
+        }
+    }
+    sim_violation("owner-may-not-send", addressed, "%s, an automatic reply to `%s` on %c", arrival->text,
+                  origin->text, 'a' + origin->server);
+}
+
 static void judge_arrival(const struct sim_event *arrival)
 {
     struct sim_event *origin = sim_origin_of(arrival->message);
-    const sim_set possible = sim_recipients_of(origin).possible;
-    if ((possible & SIM_OUTSIDE) == 0 || origin->outcome == SIM_REFUSED) {
-        origin->has_strayed |= sim_violation("mail-leaves-site", possible & ~SIM_OUTSIDE,
-                                             "%s, although `%s` on %c was not for outside", arrival->text,
-                                             origin->text, 'a' + origin->server);
+    const struct sim_recipients to = sim_recipients_of(origin);
+    if ((to.possible & SIM_OUTSIDE) == 0 || origin->outcome == SIM_REFUSED) {
+        const bool is_withheld = to.forwarders != 0 && origin->outcome != SIM_REFUSED;
+        origin->has_strayed |=
+            sim_violation(is_withheld ? "owner-may-not-send" : "mail-leaves-site", to.possible & ~SIM_OUTSIDE,
+                          "%s, although `%s` on %c was %s", arrival->text, origin->text, 'a' + origin->server,
+                          is_withheld ? "for a suspended user" : "not for outside");
     }
 }
 
@@ -362,6 +405,12 @@ void sim_judge_mail(int64_t audit_start)
         }
         if (event->kind == SIM_ARRIVAL && event->message != 0 && !event->is_notice) {
             judge_arrival(event);
+        }
+        if (event->kind == SIM_ARRIVAL && (event->message != 0 || event->is_notice)) {
+            judge_sender(event);
+        }
+        if (event->kind == SIM_ARRIVAL && event->replies_to != 0) {
+            judge_reply(event);
         }
     }
     for (size_t i = 0; (event = event_at(i)) != NULL; i++) {

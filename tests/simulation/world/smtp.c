@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The senders of mail, and the relay that takes the site's outgoing mail. */
 #include <netinet/in.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 
 #include "simulation/world/clients.h"
+
+enum { FORGED_EVERY = 5 }; /* these messages of strangers claim a local sender */
 
 /* ---- Senders ---- */
 
@@ -33,6 +36,7 @@ static const char *greet(struct sim_link *link, unsigned server, enum sim_port p
 static void send_message(struct sim_link *link, const char *reply, struct sim_event *event, const char *from,
                          const char *to)
 {
+    event->sender = from;
     reply = sim_starts(reply, "2") ? ask(link, sim_printf("MAIL FROM:<%s>", from)) : reply;
     reply = sim_starts(reply, "2") ? ask(link, sim_printf("RCPT TO:<%s>", to)) : reply;
     reply = sim_starts(reply, "2") ? ask(link, "DATA") : reply;
@@ -57,7 +61,10 @@ const struct sim_event *sim_deliver(unsigned server, const char *name, bool is_s
                                                            .message = message, .is_spam = is_spam});
     struct sim_link link;
     send_message(&link, greet(&link, server, SIM_SMTP), event,
-                 is_spam ? "offers@spam.example" : "friend@" SIM_OUTSIDE_DOMAIN, sim_address(name));
+                 is_spam                       ? "offers@spam.example"
+                 : message % FORGED_EVERY == 0 ? "boss@" SIM_DOMAIN
+                                               : "friend@" SIM_OUTSIDE_DOMAIN,
+                 sim_address(name));
     sim_link_close(&link);
     return event;
 }
@@ -86,7 +93,15 @@ void sim_submit(unsigned server, const char *name, const struct sim_event *crede
 
 /* ---- The relay ---- */
 
-static const char *take_message(const char *text, const char *recipient)
+/* Returns the number of the message that TEXT answers, if it is a vacation reply. */
+static unsigned find_answered(const char *text)
+{
+    static const char field[] = "\nIn-Reply-To: <m";
+    const char *id = strstr(text, "\nAuto-Submitted: auto-replied (vacation)") ? strstr(text, field) : NULL;
+    return id == NULL ? 0 : (unsigned)strtoul(id + strlen(field), NULL, 10);
+}
+
+static const char *take_message(const char *text, const char *sender, const char *recipient)
 {
     static PH_ARRAY(unsigned) deferred;
     const struct sim_item item = sim_identify(text);
@@ -100,9 +115,10 @@ static const char *take_message(const char *text, const char *recipient)
     }
     const char *what = sim_printf("the relay gets %sm%u for %s", item.is_notice ? "a notice about " : "",
                                   item.message, recipient);
-    (void)sim_end(sim_begin((struct sim_event){SIM_ARRIVAL, what, .message = item.message,
-                                               .is_notice = item.is_notice}),
-                  SIM_DONE, "");
+    (void)sim_end(
+        sim_begin((struct sim_event){SIM_ARRIVAL, what, .message = item.message, .is_notice = item.is_notice,
+                                     .sender = sender, .replies_to = find_answered(text)}),
+        SIM_DONE, "");
     if (item.is_damaged) {
         sim_violation("mail-damaged", 0, "%s, which is not what was sent", what);
     }
@@ -112,16 +128,21 @@ static const char *take_message(const char *text, const char *recipient)
 static void serve_relay(void *ctx)
 {
     struct sim_link *link = ctx;
+    const char *sender = "";
     const char *recipient = "";
     const char *line;
     sim_link_send(link, "220 relay." SIM_OUTSIDE_DOMAIN);
     while ((line = sim_link_line(link)) != NULL && !sim_starts(line, "QUIT")) {
         const char *reply = sim_starts(line, "RCPT TO:<gone@") ? "550 5.1.1 no such user" : "250 ok";
         recipient = sim_starts(line, "RCPT TO:") ? line + strlen("RCPT TO:") : recipient;
+        if (sim_starts(line, "MAIL FROM:<")) {
+            const char *path = line + strlen("MAIL FROM:<");
+            sender = sim_printf("%.*s", (int)strcspn(path, ">"), path);
+        }
         if (sim_starts(line, "DATA")) {
             sim_link_send(link, "354 go on");
             const char *text = sim_link_dotted(link);
-            reply = text != NULL ? take_message(text, recipient) : "451 4.4.2 incomplete";
+            reply = text != NULL ? take_message(text, sender, recipient) : "451 4.4.2 incomplete";
         }
         sim_link_send(link, reply);
     }

@@ -12,6 +12,7 @@
 #include "admin/operations/narrowing.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
+#include "admin/operations/policy/journal_address.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/access.h"
 #include "auth/password/user_password.h"
@@ -222,6 +223,7 @@ int ph_op_alias_remove(struct ph_operation *op)
 {
     struct ph_mapping mapping = {0};
     int result = read_mapping(op, &mapping);
+    result = result == PH_OK ? ph_op_journal_check_mapping(op, &mapping) : result;
     result = result == PH_OK ? ph_mapping_remove(op->admin->accounts, &mapping, op->err) : result;
     if (result == PH_ENOTFOUND) {
         explain_missing(op, &mapping);

@@ -10,6 +10,7 @@
 #include "admin/account/name_claim.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/missing_target.h"
+#include "admin/operations/policy/journal_address.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/password/user_import.h"
 #include "delivery/expand/recipient.h"
@@ -113,7 +114,7 @@ static int check_journal(struct ph_operation *op, struct ph_bytes user)
                 text_of(op, ph_rule_name_of(&job, rule->subject)));
         }
     }
-    return result;
+    return result == PH_OK && !ph_op_flag(op, "force") ? ph_op_journal_check_target(op, user) : result;
 }
 
 /* Refuses to end the mail of a user whom the site depends on. */

@@ -264,6 +264,8 @@ static void replace_name(const json_t *names, const char **address)
 static void replace_names(const json_t *names, uint64_t now_us, struct ph_queue_message *message)
 {
     message->queued_us = now_us;
+    message->origin.owner = ph_queue_owner(message);
+    replace_name(names, &message->origin.owner);
     replace_name(names, &message->user);
     replace_name(names, &message->sender);
     for (unsigned i = 0; i < message->recipient_count; i++) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `sieve test`: runs a script on one message and reports its steps and actions. */
 #include "admin/operations/mail/sieve-private.h"
+#include "delivery/trace.h"
 #include "mime/address.h"
 
 enum { MEMORY_BYTES = 1 << 20, STEPS_MAX = 20000 };
@@ -40,6 +41,25 @@ static bool find_address(struct ph_bytes header, const char *name, struct ph_are
     return true;
 }
 
+/* Takes the recipients from the X-Original-To fields of the last delivery, which are above its Received field. */
+static void find_original_recipients(struct ph_bytes header, struct ph_arena *arena,
+                                     struct ph_filter_message *message)
+{
+    struct ph_bytes found[PH_ORIGINAL_TO_MAX];
+    struct ph_header_field field;
+    size_t count = 0;
+    const struct ph_bytes names[] = {PH_BYTES("X-Original-To"), PH_BYTES("Received")};
+    while (count < PH_ORIGINAL_TO_MAX && ph_header_next_of(&header, names, 2, &field) &&
+           ph_header_is(&field, names[0])) {
+        found[count++] = ph_trace_read_delivered_to(field.value);
+    }
+    if (count > 0) {
+        const struct ph_bytes *kept = ph_arena_copy(arena, found, count * sizeof *found);
+        message->recipient = kept[0];
+        message->other_recipients = (struct ph_sieve_strings){kept + 1, count - 1};
+    }
+}
+
 int ph_op_message_describe(struct ph_op_message *message, struct ph_arena *arena,
                            struct ph_filter_message *out_message, struct ph_error *err)
 {
@@ -55,6 +75,7 @@ int ph_op_message_describe(struct ph_op_message *message, struct ph_arena *arena
                find_address(header, "Sender", arena, &out_message->sender) ||
                find_address(header, "From", arena, &out_message->sender));
         (void)find_address(header, "Delivered-To", arena, &out_message->recipient);
+        find_original_recipients(header, arena, out_message);
     }
     return result;
 }
@@ -221,6 +242,9 @@ int ph_op_sieve_test(struct ph_operation *op)
     result = result == PH_OK ? ph_op_message_describe(&file, &op->arena, &message, op->err) : result;
     result = result == PH_OK ? take_address(op, "sender", &message.sender) : result;
     result = result == PH_OK ? take_address(op, "recipient", &message.recipient) : result;
+    if (json_object_get(op->request->arguments, "recipient") != NULL) {
+        message.other_recipients.count = 0;
+    }
     result = result == PH_OK ? trace(op, user, &script, &message) : result;
     ph_spool_fini(&file.spool);
     ph_sieve_script_unref(&script.compiled);

@@ -10,7 +10,7 @@
 struct chosen {
     const char *user; /* of a JMAP submission; NULL for other mail */
     struct ph_uuid submission;
-    bool is_undelivered; /* a quarantined message that is released by delivering it */
+    bool is_undelivered; /* a quarantined message or a journal copy that is released by delivering it */
     /* For the history. */
     struct ph_bytes account;
     struct ph_bytes sender;
@@ -91,14 +91,16 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
         struct chosen *chosen = &run->chosen[run->count];
         struct ph_bytes user = {0};
         const bool has_user = ph_queued_user(run->op->admin->accounts, message, &run->arena, &user);
-        *chosen = (struct chosen){
-            .is_undelivered = ends_quarantine && (message->marks & PH_QUEUE_UNEXPANDED) != 0 &&
-                              !ph_deliveries_can_send(run->op->admin->deliveries),
-            .account = ph_arena_bytes(&run->arena, has_user ? user : PH_BYTES("")),
-            .sender = ph_arena_bytes(&run->arena, ph_bytes_str(message->sender)),
-            .trace = message->origin.trace[0] == '\0'
-                         ? NULL
-                         : ph_arena_strdup(&run->arena, ph_bytes_str(message->origin.trace))};
+        *chosen =
+            (struct chosen){.is_undelivered = run->action == PH_QUEUE_RELEASE &&
+                                              (ends_quarantine || message->hold == PH_HOLD_JOURNAL) &&
+                                              (message->marks & PH_QUEUE_UNEXPANDED) != 0 &&
+                                              !ph_deliveries_can_send(run->op->admin->deliveries),
+                            .account = ph_arena_bytes(&run->arena, has_user ? user : PH_BYTES("")),
+                            .sender = ph_arena_bytes(&run->arena, ph_bytes_str(message->sender)),
+                            .trace = message->origin.trace[0] == '\0'
+                                         ? NULL
+                                         : ph_arena_strdup(&run->arena, ph_bytes_str(message->origin.trace))};
         if (run->action == PH_QUEUE_DELETE && has_user && ph_submission_of(message, &chosen->submission)) {
             chosen->user = ph_arena_strdup(&run->arena, user);
         }

@@ -78,7 +78,7 @@ int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_f
 bool ph_op_queue_shows_recipient(const struct ph_op_queue_filter *filter,
                                  const struct ph_queue_message *message, unsigned index)
 {
-    return message->user[0] != '\0' ||
+    return ph_queue_account(message)[0] != '\0' ||
            ph_grant_covers_at(filter->grant, filter->accounts,
                               ph_bytes_str(message->recipients[index].address), message->queued_us);
 }
@@ -93,20 +93,20 @@ static unsigned count_own_recipients(const struct ph_op_queue_filter *filter,
     return count;
 }
 
-/* The sender does not count: anyone can claim to be one. A journal copy belongs to the site. */
+/* The owner decides, not the sender: anyone can claim to be one. A journal copy belongs to the site. */
 bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
 {
     if (!ph_grant_is_limited(filter->grant)) {
         return true;
     }
-    if (message->user[0] == '\0') {
+    if (ph_queue_account(message)[0] == '\0') {
         return message->origin.entry != PH_ENTRY_JOURNAL && count_own_recipients(filter, message) > 0;
     }
     struct ph_arena arena;
     struct ph_bytes user = {0};
     ph_arena_init(&arena, 0);
     const bool is_covered =
-        ph_queued_user(filter->accounts, message, &arena, &user)
+        ph_queued_owner(filter->accounts, message, &arena, &user)
             ? ph_grant_covers(filter->grant, user)
             : ph_grant_covers_at(filter->grant, filter->accounts, user, message->queued_us);
     ph_arena_fini(&arena);
@@ -120,11 +120,11 @@ const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_q
     if (!ph_grant_is_limited(grant)) {
         return NULL;
     }
-    if (message->user[0] != '\0') {
+    if (ph_queue_account(message)[0] != '\0') {
         struct ph_arena arena;
         struct ph_bytes user = {0};
         ph_arena_init(&arena, 0);
-        (void)ph_queued_user(op->admin->accounts, message, &arena, &user);
+        (void)ph_queued_owner(op->admin->accounts, message, &arena, &user);
         refusal = ph_admin_mail_refusal(op->admin, grant, user);
         ph_arena_fini(&arena);
         return refusal;
@@ -143,7 +143,7 @@ const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
     if (!ph_grant_is_limited(filter->grant)) {
         return NULL;
     }
-    if (message->user[0] == '\0') {
+    if (ph_queue_account(message)[0] == '\0') {
         return count_own_recipients(filter, message) == message->recipient_count
                    ? NULL
                    : "the message has other recipients, so this needs rights for all domains";
@@ -173,10 +173,21 @@ static bool has_recipient(const struct ph_op_queue_filter *filter, const struct 
     return filter->recipient.len == 0 && filter->domain.len == 0;
 }
 
+/* A message belongs to the account that submitted it, and to its owner. */
+static bool is_of_user(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
+{
+    const char *owner = ph_queue_owner(message);
+    if (filter->user.len == 0 || filter->user.ptr[0] == '@') {
+        return meets(filter->user, strchrnul(owner, '@'));
+    }
+    return ph_op_subject_had(&filter->subject, ph_bytes_str(message->user), message->queued_us, false) ||
+           (owner != message->user &&
+            ph_op_subject_had(&filter->subject, ph_bytes_str(owner), message->queued_us, false));
+}
+
 bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
 {
-    return (filter->user.len == 0 ||
-            ph_op_subject_had(&filter->subject, ph_bytes_str(message->user), message->queued_us, false)) &&
+    return is_of_user(filter, message) &&
            meets(filter->sender, message->sender[0] == '\0' ? "<>" : message->sender) &&
            (meets(filter->state, ph_op_queue_state(message, filter->now_us)) ||
             (message->hold == PH_HOLD_QUARANTINE && meets(filter->state, "quarantined")) ||

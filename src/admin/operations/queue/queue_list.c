@@ -50,12 +50,15 @@ static void describe_hold(struct ph_accounts *accounts, const struct ph_queue_me
     const char *hold = holds[message->hold][0];
     const char *reason = holds[message->hold][1];
     struct ph_bytes user;
-    const bool exists = ph_queued_user(accounts, message, arena, &user);
+    const bool exists = ph_queued_owner(accounts, message, arena, &user);
     const bool has_text = message->hold != PH_HOLD_NONE && message->hold != PH_HOLD_ACCOUNT &&
                           message->hold != PH_HOLD_RECOVERY;
     if (!has_text && (!exists || ph_user_is_blocked(accounts, user))) {
         hold = "account";
         reason = exists ? "the user is suspended" : "the user was removed";
+    } else if (message->hold == PH_HOLD_ACCOUNT && ph_queue_owner(message)[0] == '@' &&
+               message->origin.hold_text != NULL) {
+        reason = message->origin.hold_text;
     } else if (has_text && message->origin.hold_text != NULL) {
         reason = ph_arena_printf(arena, "%s: %s", reason, message->origin.hold_text);
     }
@@ -91,6 +94,8 @@ static json_t *message_item(const struct ph_op_queue_filter *filter, const struc
     if (!exists) {
         json_object_set_new(item, "user_removed", json_true());
     }
+    (void)ph_queued_owner(accounts, message, &arena, &user);
+    json_object_set_new(item, "owner", user.len > 0 ? ph_op_string(user) : text_of(ph_queue_owner(message)));
     if (message->is_held) {
         describe_hold(accounts, message, item, &arena);
     }

@@ -37,5 +37,7 @@ void ph_attention_add_failure(struct ph_attention *attention, const char *kind, 
 void ph_attention_of_queue(struct ph_attention *attention);
 /* Adds the domains that are at or near their user limit or total quota, or whose rename is unfinished. */
 void ph_attention_of_limits(struct ph_attention *attention);
+/* Adds the journals whose address takes no mail. */
+void ph_attention_of_journals(struct ph_attention *attention);
 
 #endif

@@ -306,6 +306,7 @@ static void add_all(struct ph_attention *attention, struct ph_bytes only_domain)
     add_accounts(attention);
     ph_attention_of_queue(attention);
     ph_attention_of_limits(attention);
+    ph_attention_of_journals(attention);
     json_object_set_new(op->result, "dns", add_dns(attention));
 }
 

@@ -58,7 +58,7 @@ static const char *reported_domain(const struct survey *survey, const char *addr
         json_object_iter_at(survey->attention->domains, ph_arena_strdup(arena, domain)));
 }
 
-/* A message belongs to the domain of its account. One without an account belongs to that of its first local recipient. */
+/* A message belongs to the domain of its owner. One without an account belongs to that of its first local recipient. */
 static int count_message(const struct ph_queue_message *message, const char *owner, void *ctx,
                          struct ph_error *err)
 {
@@ -66,7 +66,7 @@ static int count_message(const struct ph_queue_message *message, const char *own
     (void)err;
     struct survey *survey = ctx;
     const enum fault fault = fault_of(message, survey->now_us);
-    const char *domain = reported_domain(survey, message->user);
+    const char *domain = reported_domain(survey, ph_queue_owner(message));
     for (unsigned i = 0;
          fault != FAULT_COUNT && domain == NULL && message->user[0] == '\0' && i < message->recipient_count;
          i++) {

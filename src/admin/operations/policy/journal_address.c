@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/policy/journal_address.h"
+
+#include "account/address.h"
+#include "admin/operations/permission.h"
+#include "admin/operations/server/attention-private.h"
+#include "delivery/expand/recipient.h"
+#include "delivery/policy/policy.h"
+
+struct journal {
+    struct ph_bytes of;      /* a user, "@domain" or PH_RULE_SITE */
+    struct ph_bytes address; /* empty if its user was removed */
+    int result;              /* of the expansion; PH_EDENIED for an outside address */
+    struct ph_targets targets;
+    struct journal *next;
+};
+
+static struct journal *list_journals(struct ph_operation *op)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct journal *first = NULL;
+    for (const struct ph_rule *rule = ph_rules_with_key(
+             accounts, PH_RULE_SETTING, ph_bytes_str(ph_settings[PH_SETTING_JOURNAL].name), &op->arena);
+         rule != NULL; rule = rule->next) {
+        struct journal one = {ph_term_name(accounts, rule->subject, &op->arena),
+                              ph_term_name(accounts, rule->value, &op->arena), PH_ENOTFOUND, .next = first};
+        struct ph_error ignored = {0};
+        if (one.of.len == 0 || ph_bytes_eq(rule->value, PH_BYTES("none"))) {
+            continue;
+        }
+        if (one.address.len > 0) {
+            one.result = ph_recipient_expand(accounts, op->admin->subaddress_separator, one.address,
+                                             &op->arena, &one.targets, &ignored);
+        }
+        first = ph_arena_copy(&op->arena, &one, sizeof one);
+    }
+    return first;
+}
+
+/* Returns the name that `policy set` takes for JOURNAL. */
+static const char *name_of(struct ph_operation *op, const struct journal *journal)
+{
+    return ph_bytes_eq(journal->of, PH_BYTES(PH_RULE_SITE))
+               ? "all"
+               : ph_arena_strdup(&op->arena, ph_bytes_from(journal->of, journal->of.ptr[0] == '@' ? 1 : 0));
+}
+
+static int refuse(struct ph_operation *op, const struct journal *journal, const char *what)
+{
+    return ph_fail(
+        op->err, PH_EDENIED,
+        "%s gets the journal of %.120s: add another target, or change that with `policy set` first", what,
+        ph_op_covers(op->request, journal->of) ? name_of(op, journal) : "another domain");
+}
+
+struct survey {
+    struct ph_mapping removed;
+    bool is_found;
+    bool has_other;
+};
+
+static int compare_mapping(const struct ph_mapping *stored, void *ctx)
+{
+    struct survey *survey = ctx;
+    const bool is_same =
+        stored->type == survey->removed.type && ph_bytes_ieq(stored->target, survey->removed.target);
+    *(is_same ? &survey->is_found : &survey->has_other) = true;
+    return PH_OK;
+}
+
+/* SOURCE is an address, or "@domain" for a catch-all or a domain alias. */
+static bool depends_on(struct ph_operation *op, struct ph_bytes address, struct ph_bytes source)
+{
+    const char separator = op->admin->subaddress_separator;
+    return source.ptr[0] == '@'
+               ? ph_bytes_eq(ph_term_domain(address), source) &&
+                     ph_recipient_is_missing(op->admin->accounts, separator, address)
+               : ph_bytes_eq(address, source) ||
+                     ph_bytes_eq(ph_policy_base_address(address, separator, &op->arena), source);
+}
+
+/* A user whose last forward is removed keeps the mail. */
+int ph_op_journal_check_mapping(struct ph_operation *op, const struct ph_mapping *mapping)
+{
+    struct survey survey = {*mapping};
+    struct ph_bytes source = mapping->source;
+    if (mapping->type == PH_MAPPING_FORWARD || source.len == 0 ||
+        !ph_rules_exist(op->admin->accounts, PH_RULE_SETTING)) {
+        return PH_OK;
+    }
+    (void)!ph_address_canonical(mapping->source, &op->arena, &source, NULL);
+    if (ph_mapping_list(op->admin->accounts, source, compare_mapping, &survey, NULL) != PH_OK ||
+        !survey.is_found || survey.has_other) {
+        return PH_OK;
+    }
+    for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
+        for (const struct ph_passed_address *one = journal->targets.passed; one != NULL; one = one->next) {
+            if (depends_on(op, one->address, source)) {
+                return refuse(op, journal, "the address");
+            }
+        }
+    }
+    return PH_OK;
+}
+
+int ph_op_journal_check_target(struct ph_operation *op, struct ph_bytes user)
+{
+    for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
+        const struct ph_targets *targets = &journal->targets;
+        if (targets->passed != NULL && targets->count == 1 && targets->outside_count == 0 &&
+            ph_bytes_eq(targets->list[0].user, user) && !ph_bytes_eq(journal->of, user) &&
+            !ph_bytes_eq(targets->address, user)) {
+            return refuse(op, journal, "through an alias, the user");
+        }
+    }
+    return PH_OK;
+}
+
+void ph_attention_of_journals(struct ph_attention *attention)
+{
+    struct ph_operation *op = attention->op;
+    for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
+        const char *domain = ph_arena_strdup(&op->arena, ph_bytes_from(ph_term_domain(journal->of), 1));
+        const bool has_domain = json_object_get(attention->domains, domain) != NULL;
+        const bool needs_sending = journal->result == PH_EDENIED || journal->targets.outside_count > 0;
+        const bool is_broken =
+            journal->result == PH_ENOTFOUND || (needs_sending && !ph_accounts_can_send(op->admin->accounts));
+        if (is_broken && (has_domain || attention->is_of_site)) {
+            ph_attention_add(
+                attention,
+                (struct ph_attention_item){
+                    "journal", PH_SEVERITY_WARNING,
+                    ph_arena_printf(&op->arena, "the journal of %s takes no mail, so its copies are held",
+                                    name_of(op, journal)),
+                    ph_arena_printf(&op->arena, "posthouse policy list %s", name_of(op, journal)), "",
+                    has_domain ? domain : NULL});
+        }
+    }
+}

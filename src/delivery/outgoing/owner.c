@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Each queue message stores the content again. So after MESSAGES_MAX messages, further accounts are still counted one by one, but
+ * share a message that their domain owns.
+ */
+#include "delivery/outgoing/owner.h"
+
+#include "account/customers.h"
+#include "account/domain_settings.h"
+#include "delivery/policy/rules.h"
+
+enum { MESSAGES_MAX = 16 };
+
+/* ---- Who is responsible ---- */
+
+/* A local program, or a user without a domain, belongs to no customer. */
+static bool has_customer_of(const struct ph_delivery *delivery, struct ph_bytes account,
+                            struct ph_bytes address)
+{
+    const struct ph_bytes domain = ph_domain_of(account);
+    return domain.len == 0 ||
+           ph_domains_have_same_customer(delivery->shared->options.accounts, domain, ph_domain_of(address));
+}
+
+/* A customer can give their address any number of targets, so that must not use up the limits of another customer. */
+struct ph_bytes ph_owner_of_target(const struct ph_delivery *delivery, struct ph_bytes sender,
+                                   struct ph_bytes forwarder, struct ph_bytes source)
+{
+    const struct ph_bytes account = forwarder.len > 0 ? forwarder : sender;
+    const struct ph_bytes domain = ph_term_domain(source);
+    return account.len > 0 && has_customer_of(delivery, account, source) &&
+                   !ph_owner_is_suspended(delivery, domain)
+               ? account
+               : domain;
+}
+
+bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes owner)
+{
+    return owner.len > 0 && ph_user_is_blocked(delivery->shared->options.accounts, owner);
+}
+
+int ph_owner_check_recipient(const struct ph_delivery *delivery, const struct ph_resolved *resolved,
+                             struct ph_error *err)
+{
+    const bool is_local_report =
+        delivery->origin.account.len == 0 && (resolved->targets.count > 0 || resolved->targets.owner.len > 0);
+    return ph_delivery_has(delivery, PH_ORIGIN_AUTOMATIC) && !is_local_report &&
+                   ph_owner_is_suspended(delivery, delivery->origin.owner)
+               ? ph_fail(err, PH_EDENIED, "no automatic mail is sent for a suspended user or domain")
+               : PH_OK;
+}
+
+/* A suspended user has kept the message before this (forwarding.c). The notice of a limit must reach a postmaster who forwards. */
+int ph_owner_admit(struct ph_delivery *delivery, struct ph_bytes owner, unsigned count,
+                   struct ph_queue_message *message)
+{
+    const struct ph_origin *origin = &delivery->origin;
+    const char *limit = NULL;
+    if (count == 0 || owner.len == 0 || (origin->has_proven_recipient && origin->owner.len == 0)) {
+        return PH_OK;
+    }
+    if (owner.ptr[0] == '@' && ph_owner_is_suspended(delivery, owner)) {
+        message->hold = PH_HOLD_ACCOUNT;
+        message->origin.hold_text = "the domain is suspended";
+        return PH_OK;
+    }
+    const int result = ph_sending_take(delivery, owner, count, &limit);
+    if (limit != NULL) {
+        message->hold = PH_HOLD_LIMIT;
+        message->origin.hold_text = limit;
+    }
+    return result;
+}
+
+/* ---- A queue message for each owner ---- */
+
+struct envelope {
+    struct ph_queue_message message;
+    struct ph_outcome *about;
+    struct ph_bytes owner;
+    unsigned count; /* of its recipients, once all are listed */
+    struct envelope *next;
+};
+
+/* The copies of one owner. */
+struct share {
+    struct ph_map_node node;
+    struct ph_bytes owner;
+    unsigned count;
+    struct envelope *envelope;
+};
+
+struct grouping {
+    struct ph_delivery *delivery;
+    const struct ph_owned_copies *copies;
+    struct ph_map shares;
+    struct envelope first; /* of the caller's owner; it may stay empty */
+    unsigned envelope_count;
+};
+
+static bool has_owner(const void *item, const void *key)
+{
+    return ph_bytes_eq(((const struct share *)item)->owner, *(const struct ph_bytes *)key);
+}
+
+static struct share *share_of(struct grouping *grouping, struct ph_bytes owner)
+{
+    const uint32_t hash = ph_hash_bytes(owner);
+    struct share *share = ph_map_find(&grouping->shares, hash, has_owner, &owner);
+    if (share == NULL) {
+        share = ph_arena_zalloc(&grouping->delivery->arena, sizeof *share);
+        share->owner = owner;
+        ph_map_add(&grouping->shares, &share->node, hash);
+    }
+    return share;
+}
+
+/* Admits SHARE, and chooses its envelope. */
+static int place(struct grouping *grouping, struct share *share)
+{
+    if (ph_bytes_eq(share->owner, grouping->first.owner)) {
+        share->envelope = &grouping->first;
+        return PH_OK;
+    }
+    struct envelope wanted = {
+        .message = grouping->copies->envelope,
+        .owner = grouping->envelope_count < MESSAGES_MAX ? share->owner : ph_term_domain(share->owner)};
+    wanted.message.hold = PH_HOLD_NONE;
+    wanted.message.origin.hold_text = NULL;
+    wanted.message.marks &= ~(unsigned)PH_QUEUE_ROUTED;
+    const int result = ph_owner_admit(grouping->delivery, share->owner, share->count, &wanted.message);
+    struct envelope **link = &grouping->first.next;
+    while (*link != NULL &&
+           !(ph_bytes_eq((*link)->owner, wanted.owner) && (*link)->message.hold == wanted.message.hold)) {
+        link = &(*link)->next;
+    }
+    if (*link == NULL) {
+        *link = ph_arena_copy(&grouping->delivery->arena, &wanted, sizeof wanted);
+        grouping->envelope_count++;
+    }
+    share->envelope = *link;
+    return result;
+}
+
+static void list_copy(struct ph_arena *arena, struct envelope *envelope, const struct ph_owned_copy *copy)
+{
+    struct ph_queue_message *message = &envelope->message;
+    if (message->recipient_count == 0) {
+        message->recipients = ph_arena_alloc(arena, envelope->count * sizeof *message->recipients);
+        envelope->about = ph_arena_alloc(arena, envelope->count * sizeof *envelope->about);
+    }
+    envelope->about[message->recipient_count] = copy->about;
+    envelope->about[message->recipient_count].owner = copy->owner;
+    message->recipients[message->recipient_count++] = copy->recipient;
+}
+
+static int add_envelope(const struct grouping *grouping, struct envelope *envelope)
+{
+    struct ph_delivery *delivery = grouping->delivery;
+    const struct ph_owned_copies *copies = grouping->copies;
+    struct ph_queue_message *message = &envelope->message;
+    const bool takes_id = copies->may_take_id && !delivery->outgoing.has_used_id;
+    const enum ph_sender_use use = envelope == &grouping->first || copies->sender_use == PH_SENDER_EDITED
+                                       ? copies->sender_use
+                                       : PH_SENDER_FORWARDED;
+    delivery->outgoing.has_used_id = delivery->outgoing.has_used_id || takes_id;
+    message->id = takes_id ? delivery->id : ph_uuid_gen_next(delivery->shared->options.ids);
+    message->origin.owner = ph_arena_strdup(&delivery->arena, envelope->owner);
+    const int result = ph_enqueue_sender(delivery, envelope->owner, use, &message->sender);
+    return result == PH_OK ? ph_enqueue_message(delivery, message, copies->content, envelope->about) : result;
+}
+
+int ph_owner_enqueue(struct ph_delivery *delivery, const struct ph_owned_copies *copies)
+{
+    struct grouping grouping = {.delivery = delivery,
+                                .copies = copies,
+                                .shares.arena = &delivery->arena,
+                                .first = {.message = copies->envelope, .owner = copies->owner}};
+    int result = PH_OK;
+    for (unsigned i = 0; i < copies->count; i++) {
+        share_of(&grouping, copies->list[i].owner)->count++;
+    }
+    for (unsigned i = 0; result == PH_OK && i < copies->count; i++) {
+        struct share *share = share_of(&grouping, copies->list[i].owner);
+        result = share->envelope == NULL ? place(&grouping, share) : PH_OK;
+        share->envelope->count++;
+    }
+    for (unsigned i = 0; result == PH_OK && i < copies->count; i++) {
+        list_copy(&delivery->arena, share_of(&grouping, copies->list[i].owner)->envelope, &copies->list[i]);
+    }
+    for (struct envelope *one = &grouping.first; result == PH_OK && one != NULL; one = one->next) {
+        result = one->count > 0 ? add_envelope(&grouping, one) : PH_OK;
+    }
+    return result;
+}

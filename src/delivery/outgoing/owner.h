@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The owner of a copy that leaves the site: an account, or else a domain ("@example.org"). It is empty for the site's own mail.
+ * Sending limits and suspension apply to the owner, and a rewritten sender is in its domain.
+ *
+ *     a recipient that the origin names    the origin's account; for a report, the domain that caused it
+ *     a forward or a redirect              the user who has it
+ *     an alias or a group                  the user who writes to it, if they have the same customer; else its domain
+ *
+ * A queued message has one owner. For the files of this layer. Errors are in the delivery's error.
+ */
+#ifndef PH_DELIVERY_OUTGOING_OWNER_H
+#define PH_DELIVERY_OUTGOING_OWNER_H
+
+#include "delivery/delivery-private.h"
+
+/* Returns the owner of a copy for an outside target. FORWARDER and SOURCE are as in struct ph_outside_target. SENDER is the account
+ * that named the address, or empty. The result points into the arguments. */
+struct ph_bytes ph_owner_of_target(const struct ph_delivery *delivery, struct ph_bytes sender,
+                                   struct ph_bytes forwarder, struct ph_bytes source);
+/* Reports whether OWNER or its domain is suspended. A lockdown suspends too. */
+bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes owner);
+/* Returns PH_EDENIED for automatic mail of a suspended owner. Only a report for a local user passes. */
+int ph_owner_check_recipient(const struct ph_delivery *delivery, const struct ph_resolved *resolved,
+                             struct ph_error *err) PH_MUST_USE;
+
+/* One outside recipient. */
+struct ph_owned_copy {
+    struct ph_queue_recipient recipient;
+    struct ph_outcome about;
+    struct ph_bytes owner;
+};
+
+/* The outside recipients of one content. */
+struct ph_owned_copies {
+    struct ph_queue_message envelope; /* without id, sender and recipients */
+    const struct ph_blob_content *content;
+    struct ph_owned_copy *list;
+    unsigned count;
+    struct ph_bytes
+        owner; /* the caller has counted its copies; the envelope's hold and SENDER_USE are for them */
+    enum ph_sender_use sender_use;
+    bool may_take_id; /* the first message gets the id that the client is told */
+};
+
+/* Counts COUNT recipients toward the limits of OWNER, or sets the hold of MESSAGE. */
+int ph_owner_admit(struct ph_delivery *delivery, struct ph_bytes owner, unsigned count,
+                   struct ph_queue_message *message) PH_MUST_USE;
+/* Admits the copies of the other owners, and adds a queue message for each owner to the delivery's plan. */
+int ph_owner_enqueue(struct ph_delivery *delivery, const struct ph_owned_copies *copies) PH_MUST_USE;
+
+#endif
