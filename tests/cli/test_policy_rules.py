@@ -269,6 +269,6 @@ def test_the_api_keeps_every_kind_of_rule(site):
     document = api.get("openapi.json")
     assert set(re.findall(r"#/components/schemas/(\w+)", str(document["paths"]))) <= set(document["components"]["schemas"])
     api.token = site.json("token", "create", "reader", "--scope", "read")["token"]
-    assert api.get("policy", "relay-recipients") == [{"pattern": "example.com"}]
+    assert api.get("policy", "relay-recipients") == [{"pattern": "example.com", "author": "site"}]
     assert api.status("DELETE", "policy", "relay-recipients", "example.com") == 403
     assert all_rules(site.server) == ["relay-recipient example.com"]

@@ -82,7 +82,7 @@ def check_rules_follow_their_owner(site):
     site.run("retention", "set", "other.example", "9")
     site.run("retention", "set", "all", "5", "--mailbox", "u:ann@other.example")
     site.run("user", "rename", ANN, CY, "--no-alias")
-    assert site.json("user", "show", CY)["retention"] == [{"mailbox": "\\Junk", "days": "7"}]
+    assert site.json("user", "show", CY)["retention"] == [{"mailbox": "\\Junk", "days": "7", "author": "site"}]
     until(lambda: rules(site.twin) == ["all u:ann@other.example 5", f"{CY} \\Junk 7", "other.example * 9"])
     site.run("user", "remove", CY)
     site.run("domain", "remove", "other.example")
@@ -120,7 +120,7 @@ def check_the_api(site):
     assert api.status("PUT", *path, body={"days": "30"}, mailbox="") == api.status("PUT", *path, body={"days": "0"}) == 400
     assert api.get("policy", "retention") == []
     api.request("PUT", *path, body={"days": "30"}, mailbox="\\Trash")
-    assert api.get(*path) == [{"name": ANN, "mailbox": "\\Trash", "days": "30"}]
+    assert api.get(*path) == [{"name": ANN, "mailbox": "\\Trash", "days": "30", "author": "site"}]
     task = api.request("POST", *path, "apply")["taskId"]
     assert site.json("task", "await", task)["additionalInformation"]["result"]["users"] == 1
     assert [api.status("DELETE", *path, mailbox="\\Trash") for _ in range(2)] == [None, 404]
