@@ -72,7 +72,8 @@ def authors(site, user):
     return [*shown["authors"].values(), *(rule["author"] for name in ("sender_rules", "policy", "retention") for rule in shown[name])]
 
 
-@pytest.mark.parametrize(("command", "make", "body", "undo", "undo_body"), RESTRICTIONS, ids=[row[0].split(" {")[0] for row in RESTRICTIONS])
+@pytest.mark.parametrize(("command", "make", "body", "undo", "undo_body"), RESTRICTIONS,
+                         ids=[row[0].split(" {")[0] for row in RESTRICTIONS])
 def test_only_its_author_or_the_site_ends_a_restriction(site, acme, command, make, body, undo, undo_body):
     assert acme.ask(make, **body) < 300 and authors(site, acme.al) == ["customer"]
     assert acme.ask(undo, **undo_body) < 300 and authors(site, acme.al) == []
@@ -88,7 +89,8 @@ def test_a_customer_adds_to_the_settings_of_a_user(site, acme):
     run(site.server, acme.fill("user set {al} --protocols imap\n quota set {al} --bytes 1M\n quota set {bo} --bytes none"))
     assert acme.ask("PUT /users/{al}/login", protocols="imap", networks="192.0.2.0/24") < 300
     assert acme.ask("PUT /quota/users/{al}", count=5) < 300
-    assert acme.ask("PUT /quota/users/{al}", count=None, size=9) == acme.ask("PUT /users/{al}/login", protocols="pop3", networks="all") == 403
+    assert acme.ask("PUT /quota/users/{al}", count=None, size=9) == 403
+    assert acme.ask("PUT /users/{al}/login", protocols="pop3", networks="all") == 403
     assert site.json("user", "show", acme.al)["authors"] == {
         "login_limits_protocols": "site", "login_limits_networks": "customer", "quota_messages": "customer", "quota_bytes": "site"}
     assert acme.ask("DELETE /users/{bo}") < 300
@@ -140,7 +142,8 @@ def pop3_expiry(site, user):
 def test_a_later_journal_of_the_site_applies(site, acme):
     archive, own = f"archive@{DOMAIN}", f"archive@{acme.domain}"
     site.add(archive, own)
-    assert acme.ask("PUT /policy/settings/{domain}/journal", value="none") == acme.ask("PUT /policy/settings/{bo}/journal", value=own) == 200
+    assert acme.ask("PUT /policy/settings/{domain}/journal", value="none") == 200
+    assert acme.ask("PUT /policy/settings/{bo}/journal", value=own) == 200
     site.run("policy", "set", acme.second, "journal", "none")
     try:
         assert f"exempt from the journal: {acme.second};" in run(site.server, f"policy set all journal {archive}")
@@ -236,7 +239,8 @@ def test_the_help_desk_restores_only_by_date(site, acme):
     desk = delegation.client(site.server, "restoring desk", "read,helpdesk")
     assert site.receive(acme.al, "merger") == 250
     site.run("mailbox", "clear", acme.al, "INBOX", "--yes")
-    assert restore("subject", "contains", "merger") == restore("subject", "contains", "other") == restore("sender", "equals", STRANGER) == 403
+    assert restore("subject", "contains", "merger") == restore("subject", "contains", "other") == 403
+    assert restore("sender", "equals", STRANGER) == 403
     assert restore("deletionDate", "afterOrEquals", "2020-01-01T00:00:00Z") == 201
 
 
@@ -248,3 +252,27 @@ def test_a_wider_administrator_keeps_their_reply_and_script(site, acme):
         statuses = [desk.status("POST", f"/vacation/{user}", {"enabled": True, "textBody": "Away"}),
                     acme.api.status("POST", f"/sieve/{user}/scripts/rules/test", letter("test"))]
         assert [status == 403 if is_refused else status < 300 for status in statuses] == [True] * 2
+
+
+def test_the_outside_addresses_of_another_customer_stay_private(site, acme):
+    bank, desk = Customer(site), f"desk@{acme.domain}"
+    group = f"all@{bank.domain}"
+    site.server.alias_add(bank.al, SLOW, "forward")
+    site.server.alias_add(group, SLOW, "group")
+    site.run("policy", "set", bank.domain, "journal", "private@example.net")
+    for target in (bank.al, group):
+        site.server.alias_add(desk, target, "group")
+        site.server.alias_add(acme.bo, target, "forward")
+        site.put_script(acme.al, f'redirect "{target}";')
+        assert site.submit(acme.al, target, "direct") == site.receive(desk) == site.receive(acme.bo) == site.receive(acme.al) == 250
+        site.settle("deferred")
+        seen = [acme.api.get(path) for path in ("/mailQueues/outgoing/mails", "/trace?since=1h", f"/users/{acme.al}/history",
+                                                f"/users/{acme.bo}/history")]
+        seen += [json.loads(acme.api.send("POST", "/policy/route-test", {"from": STRANGER, "to": to})[1])
+                 for to in (desk, acme.al, acme.bo)]
+        assert [one for one in seen if SLOW in json.dumps(one) or "private@" in json.dumps(one)] == []
+        assert {item["recipient"] for item in seen[4]} == {"(another domain)"}
+        site.run("alias", "remove", desk, target, "--type", "group")
+        site.run("alias", "remove", acme.bo, target, "--type", "forward")
+    assert SLOW in json.dumps(bank.api.get(f"/users/{bank.al}/history"))
+    assert SLOW in site.run("route", "test", "--from", STRANGER, "--to", acme.al)
