@@ -7,6 +7,8 @@
  * The queued copy has an X-Loop field with a keyed hash of the user's name, and lacks our Delivered-To and X-Original-To. If it returns, it is
  * therefore kept instead of being redirected again or refused.
  */
+#include "account/customers.h"
+#include "account/domain_settings.h"
 #include "base/utf8.h"
 #include "delivery/filing/filing.h"
 #include "delivery/intake/auth_results.h"
@@ -174,7 +176,14 @@ static void add_outside(struct ph_delivery *delivery, unsigned index, const stru
     struct ph_redirect *redirect = found->redirect;
     const unsigned count = redirect->recipient_count;
     if (decision != PH_FORWARDING_ALLOWED) {
-        ph_filing_add_event(delivery, target->filing, "withheld", ph_forwarding_reason(decision), address);
+        /* The event is in this user's history, where another customer's outside address must not appear. */
+        const bool is_private =
+            outside->source.len > 0 &&
+            !ph_domains_have_same_customer(delivery->shared->options.accounts, ph_domain_of(outside->source),
+                                           ph_domain_of(target->target.user));
+        ph_filing_add_event(delivery, target->filing, "withheld", ph_forwarding_reason(decision),
+                            is_private ? ph_arena_strdup(&delivery->arena, action->redirect.address)
+                                       : address);
         if (outside->forwarder.len > 0) { /* the user who forwards it keeps it */
             found->users.list[found->users.count++] =
                 (struct ph_target){ph_arena_bytes(&delivery->arena, outside->forwarder), PH_BYTES("INBOX")};
