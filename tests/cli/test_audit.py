@@ -102,7 +102,7 @@ def test_every_route_that_changes_or_shows_mail_is_recorded(server):
         status = api.raw(method, filled)[0].status
         if api.ask("GET", "/audit?actor=robot&limit=1")[1] == newest:
             unrecorded.append((method, path, status))
-    assert unrecorded == [("POST", "/sieve/{user}/scripts/{name}/test", 404)]
+    assert unrecorded == []
 
 
 @pytest.mark.tsan

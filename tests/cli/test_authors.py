@@ -277,6 +277,6 @@ def test_the_outside_addresses_of_another_customer_stay_private(site, acme):
     site.run("policy", "set", bank.al, "outside-forwarding", "deny")
     site.put_script(acme.al, f'redirect "{bank.al}";')
     assert site.receive(acme.al) == 250
-    assert [one["recipient"] for one in acme.api.get(f"/users/{acme.al}/history") if one["event"] == "withheld"] == [bank.al]
+    assert [one["recipient"] for one in acme.api.get(f"/users/{acme.al}/history") if one["event"] == "withheld"] == ["(another domain)"]
     assert SLOW in json.dumps(bank.api.get(f"/users/{bank.al}/history"))
     assert SLOW in site.run("route", "test", "--from", STRANGER, "--to", group)
