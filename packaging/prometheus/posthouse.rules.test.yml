@@ -22,6 +22,7 @@ tests:
       - {series: 'posthouse_mirror_lag_seconds{instance="mx1",mirror="standby"}', values: '1+60x120'}
       - {series: 'posthouse_disk_size_bytes{instance="mx1"}', values: '100+0x120'}
       - {series: 'posthouse_disk_free_bytes{instance="mx1"}', values: '1+0x120'}
+      - {series: 'posthouse_legal_hold_bytes{instance="mx1"}', values: '40+0x120'}
       - {series: 'posthouse_disk_size_bytes{instance="mx2"}', values: '100+0x120'}
       - {series: 'posthouse_disk_free_bytes{instance="mx2"}', values: '29-0.05x120'}
       - {series: 'posthouse_segments{instance="mx1",state="away"}', values: '1+0x120'}
@@ -59,6 +60,7 @@ tests:
           - {labels: '{alertname="PosthouseDeliveriesSlow",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseDiskFills",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseDiskFull",severity="critical"}', value: 1}
+          - {labels: '{alertname="PosthouseDiskHeld",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseDown",severity="critical"}', value: 1}
           - {labels: '{alertname="PosthouseJobFails",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseLoginsUnavailable",severity="critical"}', value: 1}
@@ -102,6 +104,7 @@ tests:
       - {series: 'posthouse_backup_last_success_timestamp_seconds{instance="mx1"}', values: '-86400+0x120'}
       - {series: 'posthouse_disk_size_bytes{instance="mx1"}', values: '100+0x120'}
       - {series: 'posthouse_disk_free_bytes{instance="mx1"}', values: '60-0.05x120'}
+      - {series: 'posthouse_legal_hold_bytes{instance="mx1"}', values: '10+0x120'}
       - {series: 'posthouse_segments{instance="mx1",state="away"}', values: '0+0x120'}
       - {series: 'posthouse_segments{instance="mx1",state="kept"}', values: '0+0x120'}
       - {series: 'posthouse_mirror_lag_seconds{instance="mx1",mirror="standby"}', values: '1+0x110 60+60x6 1+0x3'}

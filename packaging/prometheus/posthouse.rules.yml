@@ -156,6 +156,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within four days"
           action: "Free or add space, or set quotas. `posthouse quota show` lists usage per user"
 
+      - alert: PosthouseDiskHeld
+        expr: posthouse_legal_hold_bytes > posthouse_disk_free_bytes
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Legal holds keep more deleted mail on {{ $labels.instance }} than its disk has free"
+          action: "Add space, or end a hold. `posthouse attention` names the account with the most held mail"
+
       - alert: PosthouseSegmentsAway
         expr: posthouse_segments{state="away"} > 0
         for: 1m

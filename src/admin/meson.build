@@ -32,6 +32,7 @@ sources = files(
   'health/health.c',
   'health/health_checks.c',
   'health/health_queue.c',
+  'health/held_mail.c',
   'health/mirrors.c',
   'health/peers.c',
   'operations/accounts/account.c',
@@ -169,6 +170,7 @@ sources = files(
   'tasks/schedule.c',
   'tasks/task_item.c',
   'tasks/task_run.c',
+  'tasks/task_share.c',
   'tasks/tasks.c',
   'tasks/tasks_keep.c',
 )

@@ -7,7 +7,7 @@
  * by a lock:
  *
  *     the caller's thread     canonical name, throttle, cache of credentials; SCRAM and EXTERNAL from beginning to end
- *     a hash thread           the row of the user, the password's hash          (ph_jobs_submit)
+ *     a hash thread           the row of the user, the password's hash          (ph_jobs_submit_for)
  *     a thread for tokens     instead, for a bearer token                       (ph_oidc_submit)
  *     the thread for delays   nothing but waiting                               (ph_delays_add)
  *
@@ -34,6 +34,7 @@
 #include "auth/password/james_password.h"
 #include "auth/sasl/sasl.h"
 #include "auth/support.h"
+#include "base/fair_queue.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 
@@ -169,6 +170,16 @@ static const char *password_refusal(const struct ph_login *login)
                : NULL;
 }
 
+/* Queues the login's job for the turn of its address and of the name that it claims. */
+static int queue_job(struct ph_login *login, struct ph_jobs *jobs)
+{
+    const struct ph_attempt *attempt = &login->attempt;
+    const bool has_address = attempt->has_address && !attempt->is_trusted;
+    const struct ph_owners owners =
+        ph_owners_of(has_address ? ph_hash_digest(attempt->address) : 0, ph_hash_digest(attempt->user));
+    return ph_jobs_submit_for(jobs, &login->job, &owners);
+}
+
 /* ---- Endings: each is the last touch ---- */
 
 static void hand_back(struct ph_login *login)
@@ -201,7 +212,7 @@ static void conclude(struct ph_login *login)
 {
     if (login->state == PH_LOGIN_OK && login->other_user.len > 0) {
         login->job.run = become_other_user;
-        if (ph_jobs_submit(login->auth->jobs, &login->job) == PH_OK) {
+        if (queue_job(login, login->auth->jobs) == PH_OK) {
             return;
         }
         login->state = PH_LOGIN_FAILED;
@@ -458,7 +469,7 @@ static void submit(struct ph_login *login)
     login->submitted_us = ph_mono_us(login->auth->options.clock);
     struct ph_jobs *jobs =
         login->entry.id.len > 0 ? ph_directory_logins(login->auth->options.accounts) : login->auth->jobs;
-    if (ph_jobs_submit(jobs, &login->job) != PH_OK) {
+    if (queue_job(login, jobs) != PH_OK) {
         login->delay_ms = 0;
         fail(login, PH_EBUSY, "too many concurrent logins");
     }

@@ -12,10 +12,10 @@
 #include "base/error.h"
 
 struct ph_jobs;
+struct ph_owners;
 
 struct ph_job {
     void (*run)(struct ph_job *job);
-    struct ph_job *next; /* the queue's */
 };
 
 /* THREADS at least 1; QUEUE_MAX jobs may wait. */
@@ -23,6 +23,9 @@ int ph_jobs_new(unsigned threads, unsigned queue_max, const char *thread_name, s
                 struct ph_error *err) PH_MUST_USE;
 void ph_jobs_free(struct ph_jobs **jobs);
 int ph_jobs_submit(struct ph_jobs *jobs, struct ph_job *job) PH_MUST_USE;
+/* Like ph_jobs_submit, but JOB waits for the turn of its owners (base/fair_queue.h). It holds keys while it runs. A full queue still
+ * takes one job of each owner that has none in it, up to twice its size. */
+int ph_jobs_submit_for(struct ph_jobs *jobs, struct ph_job *job, const struct ph_owners *owners) PH_MUST_USE;
 /* How many wait for a thread now. */
 unsigned ph_jobs_waiting(struct ph_jobs *jobs);
 

@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/hash.h"
 #include "delivery/delivery.h"
 #include "delivery/expand/targets.h"
 #include "delivery/filter/edit.h"
@@ -61,6 +62,9 @@ struct ph_deliveries {
     struct ph_statistics *statistics;
     struct ph_milters *_Atomic milters; /* filter/milters.h; replaced under `lock` */
     pthread_mutex_t create_lock;        /* held while a delivery creates a mailbox */
+    struct ph_jobs *script_jobs;        /* filing/script_threads.c; started under `lock` */
+    struct ph_hash_key script_key;
+    atomic_bool is_hurried;
 };
 
 /* What filters have found. It stays with the message in the queue. */
@@ -119,6 +123,9 @@ struct ph_delivery {
     struct ph_plan *plan; /* its own, or for a journal copy that of the message */
     void (*done)(void *ctx, int result);
     void *done_ctx;
+    int64_t script_work;  /* the steps that scripts may still take on this thread */
+    unsigned long_target; /* 1 + the index of the target whose scripts need a script thread; 0: none */
+    bool awaits_script_thread;
 };
 
 static inline bool ph_delivery_has(const struct ph_delivery *delivery, enum ph_origin_rule rule)

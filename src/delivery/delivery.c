@@ -80,6 +80,7 @@ void ph_deliveries_free(struct ph_deliveries **deliveries)
     ph_quota_warnings_stop(*deliveries);
     ph_letters_stop(*deliveries);
     ph_sending_stop(*deliveries);
+    ph_jobs_free(&(*deliveries)->script_jobs);
     ph_statistics_free(&(*deliveries)->statistics);
     struct ph_delivery *next = (*deliveries)->idle;
     while (next != NULL) {

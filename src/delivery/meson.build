@@ -17,6 +17,7 @@ sources = files(
   'filing/folders.c',
   'filing/redirect.c',
   'filing/room.c',
+  'filing/script_threads.c',
   'filter/chain.c',
   'filter/edit.c',
   'filter/milter.c',

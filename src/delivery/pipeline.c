@@ -4,7 +4,7 @@
  *
  *     admit    check the author, clean up the header, apply access lists and forwarding rules, build the outside copy
  *     sign     on a thread of the signer
- *     plan     run scripts, take quota, add local copies, queued messages and journal copies to one plan
+ *     plan     run scripts (long ones on a script thread), take quota, add local copies, queued messages and journal copies to one plan
  *     end      record the outcomes, and send notices
  *
  * A delayed or quarantined message is only queued, with its recipients as they were named. It passes here again later (resume.h).
@@ -13,11 +13,13 @@
 #include "delivery/counting.h"
 #include "delivery/expand/former_holders.h"
 #include "delivery/filing/filing.h"
+#include "delivery/filing/script_threads.h"
 #include "delivery/filter/run.h"
 #include "delivery/intake/intake.h"
 #include "delivery/notice/notice.h"
 #include "delivery/notice/vacation.h"
 #include "delivery/outgoing/sending_limits.h"
+#include "delivery/trace.h"
 #include "mailbox/user/quota.h"
 
 /* The store's LIMIT is none of the message, and its NOTFOUND and CONFLICT are races with an administrator: none may become a bounce. */
@@ -115,10 +117,45 @@ static void on_stored(struct ph_plan *stored, int result, void *ctx)
     end(delivery, as_temporary(delivery, result == PH_OK ? ph_enqueue_confirm(delivery) : result));
 }
 
+/* A delivery that waits for a script thread, in its own arena. */
+struct script_job {
+    struct ph_job job;
+    struct ph_delivery *delivery;
+    struct ph_trace trace;
+};
+
+static void store(struct ph_delivery *delivery, const struct ph_trace *trace, int rc);
+
+static void store_on_script_thread(struct ph_job *job)
+{
+    const struct script_job *waiting = (struct script_job *)job;
+    struct ph_delivery *delivery = waiting->delivery;
+    const int rc = ph_script_threads_check(delivery->shared, &delivery->error);
+    store(delivery, &waiting->trace, rc == PH_OK ? as_temporary(delivery, ph_intake_refresh(delivery)) : rc);
+}
+
+static int move_to_script_thread(struct ph_delivery *delivery, const struct ph_trace *trace)
+{
+    struct script_job *waiting = ph_arena_alloc(&delivery->arena, sizeof *waiting);
+    *waiting = (struct script_job){
+        {.run = store_on_script_thread}, delivery, ph_trace_copy(trace, &delivery->arena)};
+    delivery->awaits_script_thread = false;
+    return ph_script_threads_submit(delivery->shared, &waiting->job,
+                                    delivery->targets.list[delivery->long_target - 1].target.user,
+                                    delivery->origin.by.peer, &delivery->error);
+}
+
 /* Builds and submits the plan, unless RC says that the delivery has failed. */
 static void store(struct ph_delivery *delivery, const struct ph_trace *trace, int rc)
 {
+    delivery->script_work = PH_SCRIPT_SHORT_WORK;
     rc = rc == PH_OK ? plan(delivery, trace) : rc;
+    if (delivery->awaits_script_thread) {
+        rc = move_to_script_thread(delivery, trace);
+        if (rc == PH_OK) {
+            return;
+        }
+    }
     if (rc != PH_OK || delivery->is_dry_run) {
         ph_quota_give_back(delivery->plan);
         ph_sending_limits_give_back(delivery->plan);

@@ -81,3 +81,14 @@ void ph_trace_put_received(struct ph_buf *out, const struct ph_trace *trace, con
     ph_date_put(out, unix_us);
     ph_buf_str(out, "\r\n");
 }
+
+struct ph_trace ph_trace_copy(const struct ph_trace *trace, struct ph_arena *arena)
+{
+    struct ph_trace copy = *trace;
+    copy.protocol = ph_arena_strdup(arena, ph_bytes_str(trace->protocol));
+    copy.helo = ph_arena_bytes(arena, trace->helo);
+    copy.peer = trace->peer == NULL ? NULL : ph_arena_copy(arena, trace->peer, sizeof *trace->peer);
+    copy.tls = ph_arena_strdup(arena, ph_bytes_str(trace->tls));
+    copy.comment = trace->comment == NULL ? NULL : ph_arena_strdup(arena, ph_bytes_str(trace->comment));
+    return copy;
+}

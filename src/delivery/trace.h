@@ -26,4 +26,7 @@ struct ph_bytes ph_trace_read_delivered_to(struct ph_bytes value);
 void ph_trace_put_received(struct ph_buf *out, const struct ph_trace *trace, const char *hostname,
                            const char *id, struct ph_bytes only_recipient, uint64_t unix_us);
 
+/* Returns TRACE with its texts in ARENA. */
+struct ph_trace ph_trace_copy(const struct ph_trace *trace, struct ph_arena *arena);
+
 #endif

@@ -62,6 +62,12 @@ void ph_http_release(struct ph_http_server *server, const struct ph_address *pee
     atomic_fetch_sub(server->options.connection_count, 1);
 }
 
+/* The listeners for operators have small fixed limits, which two addresses could exhaust. */
+static bool make_room(struct ph_http_server *server)
+{
+    return server->options.is_for_operators && ph_http_dawdlers_cut_stranger(server->dawdlers);
+}
+
 static void admit(struct ph_http_acceptor *acceptor, const struct ph_http_accepted *accepted)
 {
     struct ph_http_server *server = acceptor->server;
@@ -69,7 +75,8 @@ static void admit(struct ph_http_acceptor *acceptor, const struct ph_http_accept
     const struct ph_address *peer = &accepted->peer;
     if (!ph_pool_trusts(options->pool, peer) && !ph_http_peers_have_room(server->peers, peer)) {
         refuse(acceptor, accepted->fd, peer, ADDRESS_LIMIT);
-    } else if (atomic_fetch_add(options->connection_count, 1) >= options->connections_max) {
+    } else if (atomic_fetch_add(options->connection_count, 1) >= options->connections_max &&
+               !make_room(server)) {
         atomic_fetch_sub(options->connection_count, 1);
         refuse(acceptor, accepted->fd, peer, TOTAL_LIMIT);
     } else {

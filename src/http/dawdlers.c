@@ -14,6 +14,7 @@ struct ph_http_dawdler {
     struct ph_http_dawdler *previous;
     int fd;
     _Atomic uint64_t since_us; /* 0: nothing is awaited */
+    atomic_bool is_known;
     bool was_cut;
 };
 
@@ -107,4 +108,26 @@ void ph_http_dawdler_has_asked(struct ph_http_dawdler *one)
 void ph_http_dawdler_may_ask(struct ph_http_dawdlers *dawdlers, struct ph_http_dawdler *one)
 {
     atomic_store(&one->since_us, ph_mono_us(dawdlers->clock));
+}
+
+void ph_http_dawdler_is_known(struct ph_http_dawdler *one)
+{
+    atomic_store(&one->is_known, true);
+}
+
+bool ph_http_dawdlers_cut_stranger(struct ph_http_dawdlers *dawdlers)
+{
+    struct ph_http_dawdler *oldest = NULL;
+    pthread_mutex_lock(&dawdlers->lock);
+    for (struct ph_http_dawdler *one = dawdlers->first; one != NULL; one = one->next) {
+        if (!one->was_cut && !atomic_load(&one->is_known) && atomic_load(&one->since_us) != 0) {
+            oldest = one;
+        }
+    }
+    if (oldest != NULL) {
+        (void)shutdown(oldest->fd, SHUT_RDWR);
+        oldest->was_cut = true;
+    }
+    pthread_mutex_unlock(&dawdlers->lock);
+    return oldest != NULL;
 }

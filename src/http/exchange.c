@@ -102,6 +102,7 @@ static struct ph_http_exchange *begin_exchange(struct ph_http_server *server,
     if (server->options.is_behind_proxy && ph_address_is_here(&exchange->request.peer)) {
         read_forwarded_peer(connection, &exchange->request.peer);
     }
+    exchange->connection->job.owners = ph_pool_owners_of(server->options.pool, &exchange->request.peer, NULL);
     ph_spool_init(&exchange->content, server->options.spool_directory, PH_HTTP_CONTENT_MEMORY_BYTES, 0);
     return exchange;
 }
@@ -164,6 +165,9 @@ static bool admit(struct ph_http_exchange *exchange)
     ph_http_response_init(response, options);
     bool is_admitted =
         options->admit(options->ctx, &exchange->request, &exchange->content.size_max, response);
+    if (response->by[0] != '\0') {
+        ph_http_dawdler_is_known(exchange->connection->dawdler);
+    }
     if (is_admitted && exchange->received_bytes <= exchange->content.size_max) {
         ph_http_response_fini(response);
         return true;

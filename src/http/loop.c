@@ -116,7 +116,8 @@ bool ph_http_offload(struct ph_http_connection *connection, void (*run)(void *ct
     }
     MHD_suspend_connection(connection->handle);
     LIST_INSERT_HEAD(&connection->loop->suspended, connection, suspended_link);
-    connection->job = (struct ph_http_job){.run = run, .ctx = ctx};
+    connection->job.run = run;
+    connection->job.ctx = ctx;
     ph_http_workers_submit(connection->server->workers, &connection->job);
     return true;
 }

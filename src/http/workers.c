@@ -22,8 +22,7 @@ struct ph_http_workers {
     unsigned threads_max;
     pthread_mutex_t lock; /* for the rest */
     struct ph_cond all_exited;
-    struct ph_http_job *first;
-    struct ph_http_job **last;
+    struct ph_fair_queue queue;
     LIST_HEAD(, sleeper) sleepers; /* most recent first, so that surplus threads time out */
     unsigned threads;
     bool is_starting; /* a thread was created or woken, and has not checked the queue yet */
@@ -49,7 +48,7 @@ static int add_thread(struct ph_http_workers *workers, struct ph_error *err)
 static void find_thread(struct ph_http_workers *workers)
 {
     struct sleeper *sleeper = LIST_FIRST(&workers->sleepers);
-    if (workers->first == NULL || workers->is_starting) {
+    if (workers->queue.count == 0 || workers->is_starting) {
         return;
     }
     if (sleeper != NULL) {
@@ -76,17 +75,13 @@ static bool wait_for_job(struct ph_http_workers *workers, struct sleeper *self)
         return true;
     }
     LIST_REMOVE(self, link);
-    return workers->first != NULL || workers->threads == 1;
+    return workers->queue.count > 0 || workers->threads == 1;
 }
 
 /* Locked, except while the job runs. */
 static void run_first(struct ph_http_workers *workers)
 {
-    const struct ph_http_job job = *workers->first;
-    workers->first = job.next;
-    if (workers->first == NULL) {
-        workers->last = &workers->first;
-    }
+    const struct ph_http_job job = *(struct ph_http_job *)ph_fair_queue_pop(&workers->queue, NULL);
     find_thread(workers);
     pthread_mutex_unlock(&workers->lock);
     job.run(job.ctx);
@@ -101,7 +96,7 @@ static void work(void *ctx)
     pthread_mutex_lock(&workers->lock);
     workers->is_starting = false;
     do {
-        while (workers->first != NULL) {
+        while (workers->queue.count > 0) {
             run_first(workers);
         }
     } while (!workers->is_stopping && wait_for_job(workers, &self));
@@ -118,9 +113,7 @@ static void work(void *ctx)
 void ph_http_workers_submit(struct ph_http_workers *workers, struct ph_http_job *job)
 {
     pthread_mutex_lock(&workers->lock);
-    job->next = NULL;
-    *workers->last = job;
-    workers->last = &job->next;
+    ph_fair_queue_push(&workers->queue, job, &job->owners);
     find_thread(workers);
     pthread_mutex_unlock(&workers->lock);
 }
@@ -131,7 +124,6 @@ int ph_http_workers_new(const char *name, unsigned threads_max, struct ph_http_w
     struct ph_http_workers *workers = ph_zalloc(sizeof *workers);
     workers->name = name;
     workers->threads_max = threads_max;
-    workers->last = &workers->first;
     pthread_mutex_init(&workers->lock, NULL);
     ph_cond_init(&workers->all_exited);
     pthread_mutex_lock(&workers->lock);
@@ -162,6 +154,7 @@ void ph_http_workers_free(struct ph_http_workers **workers_ptr)
     }
     pthread_mutex_unlock(&workers->lock);
     ph_thread_join(&workers->exited);
+    ph_fair_queue_fini(&workers->queue);
     ph_cond_fini(&workers->all_exited);
     pthread_mutex_destroy(&workers->lock);
     free(workers);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A thread pool for jobs that may block. It grows while jobs wait and no thread is free, so a slow job delays no other
- * until the maximum is reached. It shrinks to one thread when idle. Threads: any.
+ * until the maximum is reached; then the owners of the jobs take turns. It shrinks to one thread when idle. Threads: any.
  */
 #ifndef PH_HTTP_WORKERS_H
 #define PH_HTTP_WORKERS_H
 
 #include "base/error.h"
+#include "base/fair_queue.h"
 
 struct ph_http_workers;
 
@@ -14,7 +15,7 @@ struct ph_http_workers;
 struct ph_http_job {
     void (*run)(void *ctx);
     void *ctx;
-    struct ph_http_job *next;
+    struct ph_owners owners;
 };
 
 /* NAME is static and names the threads. */

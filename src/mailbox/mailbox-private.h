@@ -77,6 +77,7 @@ struct ph_mailboxes {
     bool has_vault;
     struct ph_removals removals;
     atomic_uint last_uid_validity;
+    unsigned vault_quota_percent;
 };
 
 /* Finds USER's mailbox NAME (canonical). An INBOX that has no row yet has its id all the same, and *OUT_EXISTS says

@@ -54,9 +54,10 @@ struct ph_mailboxes_options {
     unsigned text_index_percent; /* of one processor; 0: all of it */
     /* Where other nodes have the store too: how long their changes may take to be seen. 0: ten seconds. */
     unsigned news_interval_ms;
-    bool shares_with_anyone;    /* whoever has the mailbox may: see mailbox/acl/acl.h */
-    struct ph_history *history; /* mailbox/history.h; NULL: none is kept */
-    bool has_vault;             /* mailbox/message/vault.h */
+    bool shares_with_anyone;      /* whoever has the mailbox may: see mailbox/acl/acl.h */
+    struct ph_history *history;   /* mailbox/history.h; NULL: none is kept */
+    bool has_vault;               /* mailbox/message/vault.h */
+    unsigned vault_quota_percent; /* 0: a vault has no size limit */
 };
 
 int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailboxes **out_mailboxes,

@@ -137,6 +137,7 @@ sources = files(
   'message/summary.c',
   'message/unfinished.c',
   'message/vault.c',
+  'message/vault_limit.c',
   'message/vault_user.c',
   'notify/datagram.c',
   'notify/exchange.c',

@@ -89,6 +89,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->log = options->log;
     mailboxes->history = options->history;
     mailboxes->has_vault = options->has_vault;
+    mailboxes->vault_quota_percent = options->vault_quota_percent;
     mailboxes->node.id = ph_uuid_gen_next(options->ids);
     mailboxes->node.ids = options->ids;
     mailboxes->node.db = options->db;

@@ -11,16 +11,19 @@
 #include "mailbox/mailbox.h"
 #include "net/conn.h"
 
+struct ph_deliveries;
+
 struct ph_managesieve_context {
     struct ph_mailboxes *mailboxes;
     struct ph_auth *auth;
     /* Without TLS, plaintext passwords are accepted only from these networks and over unix sockets. */
     const struct ph_network *plaintext_networks;
     size_t plaintext_network_count;
-    _Atomic unsigned max_redirects; /* announced as MAXREDIRECTS; a reload changes it */
-    unsigned errors_max;            /* malformed commands and failed logins until the session ends */
-    unsigned timeout_ms;            /* idle timeout after login */
-    unsigned login_timeout_ms;      /* idle timeout before login */
+    _Atomic unsigned max_redirects;   /* announced as MAXREDIRECTS; a reload changes it */
+    unsigned errors_max;              /* malformed commands and failed logins until the session ends */
+    unsigned timeout_ms;              /* idle timeout after login */
+    unsigned login_timeout_ms;        /* idle timeout before login */
+    struct ph_deliveries *deliveries; /* for its script threads */
 };
 
 extern const struct ph_service ph_managesieve_service;

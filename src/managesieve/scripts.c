@@ -4,6 +4,10 @@
  */
 #include "mailbox/user/scripts.h"
 
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "delivery/filing/script_threads.h"
 #include "managesieve/session.h"
 #include "sieve/script.h"
 
@@ -56,20 +60,97 @@ static enum ph_step finish_store(struct ph_conn *conn, const struct request *req
     return finish(conn, request, result, status);
 }
 
-/* Compiles SOURCE, and replies NO if that fails. Roundcube marks the line that it finds as "line N:". */
-static bool validate(struct ph_conn *conn, struct ph_bytes source)
+/* ---- Compiling ---- */
+
+/* The script of PUTSCRIPT or CHECKSCRIPT. */
+struct ph_managesieve_check {
+    struct ph_job job;
+    struct ph_conn *conn;
+    struct ph_deliveries *deliveries;
+    struct ph_bytes name;
+    struct ph_bytes source;
+    int result;
+    struct ph_sieve_diagnostic diagnostic;
+    struct ph_error err; /* with PH_EUNAVAILABLE */
+};
+
+static void compile(struct ph_managesieve_check *check, int64_t *work_left)
 {
     struct ph_sieve_script *script = NULL;
-    struct ph_sieve_diagnostic diagnostic;
-    if (ph_sieve_compile(source, &script, &diagnostic) == PH_OK) {
-        ph_sieve_script_unref(&script);
-        return true;
-    }
-    ph_managesieve_reply(conn, source.len > PH_SIEVE_SCRIPT_BYTES_MAX ? "NO (QUOTA/MAXSIZE)" : "NO",
-                         ph_arena_printf(ph_conn_arena(conn), "line %u: column %u: %s", diagnostic.line,
-                                         diagnostic.column, diagnostic.text));
-    return false;
+    check->result = ph_sieve_compile_within(check->source, work_left, &script, &check->diagnostic);
+    ph_sieve_script_unref(&script);
 }
+
+static void compile_on_script_thread(struct ph_job *job)
+{
+    struct ph_managesieve_check *check = (struct ph_managesieve_check *)job;
+    check->result = ph_script_threads_check(check->deliveries, &check->err);
+    if (check->result == PH_OK) {
+        compile(check, NULL);
+    }
+    ph_conn_resume(check->conn);
+}
+
+/* Completes the command. Roundcube marks the line that it finds as "line N:". */
+static enum ph_step finish_check(struct ph_conn *conn, struct ph_managesieve_session *session,
+                                 const struct ph_managesieve_check *check)
+{
+    struct request request = request_of(conn, session);
+    if (check->result == PH_EUNAVAILABLE) {
+        request.err = check->err;
+        return finish(conn, &request, check->result, "NO");
+    }
+    if (check->result != PH_OK) {
+        const struct ph_sieve_diagnostic *diagnostic = &check->diagnostic;
+        return ph_managesieve_reply(
+            conn, check->source.len > PH_SIEVE_SCRIPT_BYTES_MAX ? "NO (QUOTA/MAXSIZE)" : "NO",
+            ph_arena_printf(ph_conn_arena(conn), "line %u: column %u: %s", diagnostic->line,
+                            diagnostic->column, diagnostic->text));
+    }
+    if (session->command->run == ph_managesieve_checkscript) {
+        return ph_managesieve_reply(conn, "OK", "The script is valid");
+    }
+    const int result = ph_scripts_put(request.mailboxes, &request.access, request.user, check->name,
+                                      check->source, NULL, &request.err);
+    return finish_store(conn, &request, result, check->name, check->source.len);
+}
+
+enum ph_step ph_managesieve_check_resumed(struct ph_conn *conn, struct ph_managesieve_session *session)
+{
+    const enum ph_step step = finish_check(conn, session, session->check);
+    free(session->check);
+    session->check = NULL;
+    return step;
+}
+
+static enum ph_step begin_check(struct ph_conn *conn, struct ph_managesieve_session *session,
+                                struct ph_bytes name, struct ph_bytes source)
+{
+    struct ph_managesieve_check first = {.job.run = compile_on_script_thread,
+                                         .conn = conn,
+                                         .deliveries = ph_managesieve_context_of(conn)->deliveries,
+                                         .name = name,
+                                         .source = source};
+    int64_t work_left = PH_SCRIPT_SHORT_WORK;
+    compile(&first, &work_left);
+    if (first.result == PH_OK || work_left >= 0) {
+        return finish_check(conn, session, &first);
+    }
+    struct ph_managesieve_check *check = ph_alloc(sizeof *check + name.len + source.len);
+    uint8_t *texts = (uint8_t *)(check + 1);
+    *check = first;
+    check->name.ptr = name.len == 0 ? texts : memcpy(texts, name.ptr, name.len);
+    check->source.ptr = memcpy(texts + name.len, source.ptr, source.len);
+    session->check = check;
+    if (ph_script_threads_submit(check->deliveries, &check->job, ph_bytes_str(session->user),
+                                 ph_conn_peer(conn), &check->err) == PH_OK) {
+        return PH_STEP_PARK;
+    }
+    check->result = PH_EUNAVAILABLE;
+    return ph_managesieve_check_resumed(conn, session);
+}
+
+/* ---- Commands ---- */
 
 enum ph_step ph_managesieve_havespace(struct ph_conn *conn, struct ph_managesieve_session *session,
                                       const struct ph_bytes *arguments)
@@ -85,26 +166,21 @@ enum ph_step ph_managesieve_havespace(struct ph_conn *conn, struct ph_managesiev
 enum ph_step ph_managesieve_putscript(struct ph_conn *conn, struct ph_managesieve_session *session,
                                       const struct ph_bytes *arguments)
 {
-    struct request request = request_of(conn, session);
     const struct ph_bytes content = arguments[1];
     if (content.len == 0) {
         return ph_managesieve_reply(conn, "NO", "the script is empty");
     }
     /* The store rejects an oversized script, so it need not be compiled. */
-    if (content.len <= ph_scripts_limits(request.mailboxes)->max_bytes && !validate(conn, content)) {
-        return PH_STEP_AGAIN;
-    }
-    int result = ph_scripts_put(request.mailboxes, &request.access, request.user, arguments[0], content, NULL,
-                                &request.err);
-    return finish_store(conn, &request, result, arguments[0], content.len);
+    return content.len <= ph_scripts_limits(ph_managesieve_context_of(conn)->mailboxes)->max_bytes
+               ? begin_check(conn, session, arguments[0], content)
+               : finish_check(conn, session,
+                              &(struct ph_managesieve_check){.name = arguments[0], .source = content});
 }
 
 enum ph_step ph_managesieve_checkscript(struct ph_conn *conn, struct ph_managesieve_session *session,
                                         const struct ph_bytes *arguments)
 {
-    (void)session;
-    return validate(conn, arguments[0]) ? ph_managesieve_reply(conn, "OK", "The script is valid")
-                                        : PH_STEP_AGAIN;
+    return begin_check(conn, session, PH_BYTES(""), arguments[0]);
 }
 
 enum ph_step ph_managesieve_listscripts(struct ph_conn *conn, struct ph_managesieve_session *session,

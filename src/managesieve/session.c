@@ -131,7 +131,9 @@ static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, s
 static enum ph_step service_resume(struct ph_conn *conn)
 {
     struct ph_managesieve_session *session = ph_conn_session(conn);
-    return after(conn, session, ph_managesieve_login_resumed(conn, session));
+    return after(conn, session,
+                 session->check != NULL ? ph_managesieve_check_resumed(conn, session)
+                                        : ph_managesieve_login_resumed(conn, session));
 }
 
 static enum ph_step service_produce(struct ph_conn *conn)

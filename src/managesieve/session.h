@@ -25,7 +25,8 @@ struct ph_managesieve_session {
     uint64_t command_us;         /* when the command began to run */
     struct ph_buf response;      /* of GETSCRIPT or LISTSCRIPTS, sent as the socket drains */
     size_t response_sent;
-    const char *end; /* why the session closed the connection, for the log */
+    const char *end;                    /* why the session closed the connection, for the log */
+    struct ph_managesieve_check *check; /* while a script thread compiles a script */
 };
 
 /* ---- Commands (commands.c) ---- */
@@ -64,6 +65,7 @@ enum ph_step ph_managesieve_capabilities(struct ph_conn *conn, const char *text)
 ph_managesieve_handler ph_managesieve_havespace, ph_managesieve_putscript, ph_managesieve_checkscript,
     ph_managesieve_listscripts, ph_managesieve_setactive, ph_managesieve_getscript,
     ph_managesieve_deletescript, ph_managesieve_renamescript;
+enum ph_step ph_managesieve_check_resumed(struct ph_conn *conn, struct ph_managesieve_session *session);
 
 /* ---- Replies (replies.c) ---- */
 

@@ -64,6 +64,7 @@ struct ph_part {
     uint64_t header_bytes;
     uint64_t octets; /* content, as transferred: behind the header */
     uint64_t lines;  /* line ends in it */
+    unsigned index;  /* among its siblings, from 0 */
 };
 
 static inline uint64_t ph_part_offset(const struct ph_part *part)

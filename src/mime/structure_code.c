@@ -287,6 +287,7 @@ static struct ph_part *take_part(struct reader *reader, struct ph_part *parent, 
         if (*link == NULL) {
             return NULL;
         }
+        (*link)->index = (unsigned)i;
         from = end_of(*link);
         link = &(*link)->next;
     }

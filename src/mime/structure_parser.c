@@ -212,6 +212,10 @@ static void open_child(struct ph_structure_parser *parser)
 {
     struct ph_structure_frame *frame = top(parser);
     struct ph_part *child = add_part(parser, frame->part);
+    if (frame->link != &frame->part->children) {
+        const struct ph_part *previous = (void *)((char *)frame->link - offsetof(struct ph_part, next));
+        child->index = previous->index + 1;
+    }
     *frame->link = child;
     frame->link = &child->next;
     parser->depth++;

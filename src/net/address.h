@@ -28,6 +28,12 @@ void ph_address_from_sockaddr(const struct sockaddr *addr, struct ph_address *ou
 bool ph_address_is_ipv4(const struct ph_address *address);
 /* This machine: 127.0.0.0/8, ::1 or a unix socket. */
 bool ph_address_is_here(const struct ph_address *address);
+/* Returns the bytes of ADDRESS that identify a client: an IPv4 address, or the /64 of an IPv6 address. */
+static inline struct ph_bytes ph_address_client(const struct ph_address *address)
+{
+    return ph_bytes_of(address->ip,
+                       ph_address_is_ipv4(address) ? sizeof address->ip : sizeof address->ip / 2);
+}
 /* "192.0.2.1", "2001:db8::1" or "unix"; OUT has PH_ADDRESS_TEXT_MAX octets. */
 void ph_address_format_ip(const struct ph_address *address, char *out);
 /* "192.0.2.1:25", "[2001:db8::1]:25" or "unix". */

@@ -302,12 +302,13 @@ static enum ph_turn settle(struct ph_conn *conn, enum ph_turn turn)
     return flushed == PH_TURN_GO_ON || turn == PH_TURN_PARK ? turn : flushed;
 }
 
-/* The time is looked at now and then: most stints are a few turns. */
+/* Reads the clock after each step of a long answer, and otherwise at every fourth turn. */
 static bool is_greedy(const struct ph_conn *conn, unsigned turns, uint64_t bytes_before, uint64_t began_ms)
 {
     return turns >= PH_CONN_TURNS_MAX ||
            conn->bytes_in + conn->bytes_out - bytes_before >= PH_CONN_STINT_BYTES ||
-           (turns % 4 == 3 && ph_mono_ms(&ph_clock_system) >= began_ms + PH_CONN_STINT_MS);
+           ((turns % 4 == 3 || conn->next_action == PH_NEXT_PRODUCE) &&
+            ph_mono_ms(&ph_clock_system) >= began_ms + PH_CONN_STINT_MS);
 }
 
 /* Whether a read would find nothing, as far as we know without asking. TLS and compression keep octets where epoll

@@ -52,6 +52,7 @@ void ph_conn_set_timeout(struct ph_conn *conn, unsigned timeout_ms)
 void ph_conn_set_user(struct ph_conn *conn, const char *user)
 {
     struct ph_pool *pool = conn->listener->pool;
+    conn->pollable.owners = ph_pool_owners_of(pool, &conn->peer, user);
     pthread_mutex_lock(&pool->list_lock);
     conn->user = user;
     if (user == NULL) {

@@ -15,6 +15,7 @@
 #include <semaphore.h>
 
 #include "base/clock.h"
+#include "base/fair_queue.h"
 #include "base/log.h"
 #include "net/conn.h"
 
@@ -73,6 +74,11 @@ struct ph_tls_context *ph_pool_tls(struct ph_pool *pool);
 
 /* Reports whether PEER is in the trusted networks. Any thread. */
 bool ph_pool_trusts(const struct ph_pool *pool, const struct ph_address *peer);
+
+/* Returns the share of work for PEER and USER, which may be NULL. This machine and the trusted networks act for many clients, so they
+ * have no share of their own. Any thread. */
+struct ph_owners ph_pool_owners_of(const struct ph_pool *pool, const struct ph_address *peer,
+                                   const char *user);
 
 /* Serves until ph_pool_stop: starts the workers, then waits. Every session has had closed() when it returns. */
 int ph_pool_run(struct ph_pool *pool, struct ph_error *err) PH_MUST_USE;

@@ -56,8 +56,18 @@ bool ph_pool_trusts(const struct ph_pool *pool, const struct ph_address *peer)
     return ph_networks_have(pool->options.trusted_networks, pool->options.trusted_network_count, peer);
 }
 
+struct ph_owners ph_pool_owners_of(const struct ph_pool *pool, const struct ph_address *peer,
+                                   const char *user)
+{
+    const struct ph_hash_key *key = &pool->address_hash_key;
+    const bool is_exempt = ph_address_is_here(peer) || ph_pool_trusts(pool, peer);
+    return ph_owners_of(is_exempt ? 0 : ph_hash_keyed(key, ph_address_client(peer)),
+                        user == NULL ? 0 : ph_hash_keyed(key, ph_bytes_str(user)));
+}
+
 static const char *count_locked(struct ph_pool *pool, struct ph_conn *conn)
 {
+    conn->pollable.owners = ph_pool_owners_of(pool, &conn->peer, NULL);
     if (conn->peer.family != PH_ADDRESS_IP || conn->is_counted || ph_pool_trusts(pool, &conn->peer)) {
         return NULL;
     }

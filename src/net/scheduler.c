@@ -48,8 +48,7 @@ struct ph_scheduler {
     pthread_mutex_t lock;           /* of the rest */
     struct ph_pollable **pollables; /* by descriptor */
     size_t pollable_room;
-    struct ph_pollable *first;
-    struct ph_pollable **last;
+    struct ph_fair_queue queue;
     uint64_t taken;
     uint64_t polled_us;
     struct ph_thread *threads;
@@ -118,7 +117,8 @@ static bool call_thread(struct ph_scheduler *s, struct calls *calls)
 
 static bool is_queue_late(const struct ph_scheduler *s, uint64_t at_us)
 {
-    return s->first != NULL && at_us >= s->first->queued_us + PH_SCHEDULER_PATIENCE_US;
+    const struct ph_pollable *first = ph_fair_queue_first(&s->queue);
+    return first != NULL && at_us >= first->queued_us + PH_SCHEDULER_PATIENCE_US;
 }
 
 static bool is_poll_late(const struct ph_scheduler *s, uint64_t at_us)
@@ -132,7 +132,7 @@ static struct calls cover(struct ph_scheduler *s, bool is_urgent)
     const bool has_room = s->awake < s->options.workers;
     struct calls calls = {0};
     if (s->polling > 0) {
-        return s->first != NULL ? ring(s) : calls;
+        return s->queue.count > 0 ? ring(s) : calls;
     }
     if (has_room && is_urgent) {
         s->awake += call_thread(s, &calls) ? 1 : 0;
@@ -153,9 +153,8 @@ static bool note(struct ph_scheduler *s, struct ph_pollable *pollable, uint32_t 
     }
     pollable->awaited = 0;
     pollable->queued_us = now_us();
-    pollable->next = NULL;
-    *s->last = pollable;
-    s->last = &pollable->next;
+    /* The usual case, an empty queue, needs no keys. */
+    ph_fair_queue_push(&s->queue, pollable, s->queue.count == 0 ? NULL : &pollable->owners);
     return true;
 }
 
@@ -264,7 +263,7 @@ static void rest(struct ph_scheduler *s)
     sem_init(&self.is_called, 0, 0);
     s->spares = &self;
     s->awake--;
-    unlock_and_wake(s, s->first != NULL ? ring(s) : (struct calls){0});
+    unlock_and_wake(s, s->queue.count > 0 ? ring(s) : (struct calls){0});
     while (sem_wait(&self.is_called) != 0) {
         assert(errno == EINTR);
     }
@@ -275,11 +274,7 @@ static void rest(struct ph_scheduler *s)
 
 static struct ph_pollable *take_first(struct ph_scheduler *s, uint32_t *out_events)
 {
-    struct ph_pollable *pollable = s->first;
-    s->first = pollable->next;
-    if (s->first == NULL) {
-        s->last = &s->first;
-    }
+    struct ph_pollable *pollable = ph_fair_queue_pop(&s->queue, NULL);
     s->taken++;
     *out_events = pollable->events;
     pollable->events = 0;
@@ -294,13 +289,13 @@ struct ph_pollable *ph_scheduler_next(struct ph_scheduler *s, uint32_t *out_even
         const uint64_t at_us = now_us();
         const bool may_stay = s->awake <= s->options.workers;
         const bool is_needed = s->has_sentry ? s->awake == 1 : s->polling < POLLERS_MAX;
-        if (may_stay && s->first != NULL && (has_looked || !is_poll_late(s, at_us))) {
+        if (may_stay && s->queue.count > 0 && (has_looked || !is_poll_late(s, at_us))) {
             struct ph_pollable *pollable = take_first(s, out_events);
             unlock_and_wake(s, cover(s, is_queue_late(s, at_us)));
             return pollable;
         }
         if (may_stay && (is_needed || (s->polling == 0 && !has_looked))) {
-            take_events(s, is_needed && s->first == NULL);
+            take_events(s, is_needed && s->queue.count == 0);
             has_looked = true;
         } else {
             rest(s);
@@ -316,7 +311,7 @@ void ph_scheduler_blocking_begin(struct ph_scheduler *s)
     pthread_mutex_lock(&s->lock);
     s->awake--;
     /* A sentry is there where much is going on, and then some other thread is soon back from the store. */
-    unlock_and_wake(s, cover(s, s->awake == 0 && (s->first != NULL || !s->has_sentry)));
+    unlock_and_wake(s, cover(s, s->awake == 0 && (s->queue.count > 0 || !s->has_sentry)));
 }
 
 void ph_scheduler_blocking_end(struct ph_scheduler *s)
@@ -342,7 +337,6 @@ int ph_scheduler_new(const struct ph_scheduler_options *options, struct ph_sched
 {
     struct ph_scheduler *s = ph_zalloc(sizeof *s);
     s->options = *options;
-    s->last = &s->first;
     s->threads = ph_zalloc(options->threads_max * sizeof s->threads[0]);
     pthread_mutex_init(&s->lock, NULL);
     s->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -400,6 +394,7 @@ void ph_scheduler_free(struct ph_scheduler **scheduler)
         close(s->bell_fd);
     }
     pthread_mutex_destroy(&s->lock);
+    ph_fair_queue_fini(&s->queue);
     free(s->pollables);
     free(s->threads);
     free(s);
@@ -414,7 +409,7 @@ void ph_scheduler_get_stats(struct ph_scheduler *s, struct ph_scheduler_stats *o
         .threads = s->thread_count,
         .awake = s->awake,
         .taken = s->taken,
-        .is_idle = !has_events && s->first == NULL && s->polling == s->awake && !s->has_sentry,
+        .is_idle = !has_events && s->queue.count == 0 && s->polling == s->awake && !s->has_sentry,
     };
     pthread_mutex_unlock(&s->lock);
 }

@@ -5,6 +5,8 @@
  * A pollable has an owner, or waits, or is in the queue. It is its maker's at first. Who lets it wait has lost it with that very call, and who gets it
  * from ph_scheduler_next has it. Events that come while it is owned are kept for its next wait. An event may be told of which nothing is left.
  *
+ * The queue is fair (base/fair_queue.h): accounts and addresses take turns, however many connections each has.
+ *
  * No more threads are awake than the work needs. What is ready while they are all busy waits for PH_SCHEDULER_PATIENCE_US, or twice that, before
  * another one joins, up to `workers`.
  *
@@ -17,6 +19,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "base/fair_queue.h"
 
 enum { PH_SCHEDULER_PATIENCE_US = 1000 };
 
@@ -34,7 +37,7 @@ struct ph_pollable {
     uint32_t awaited; /* 0: it does not wait */
     uint32_t events;  /* not yet told */
     uint64_t queued_us;
-    struct ph_pollable *next;
+    struct ph_owners owners; /* an exception: set by the thread that has the pollable */
 };
 
 struct ph_scheduler_options {

@@ -6,8 +6,15 @@
 enum {
     DUPLICATE_SECONDS = 7 * PH_SIEVE_DAY_SECONDS,
     DUPLICATE_SECONDS_MAX = 365 * PH_SIEVE_DAY_SECONDS,
-    LOOKUP_WORK = PH_SIEVE_WORK_MAX / 1000, /* a callback may read the store */
+    LOOKUPS_MAX = 1000, /* a callback may read the store */
+    LOOKUP_WORK = 10000,
 };
+
+static bool spend_lookup(struct ph_sieve_run *run)
+{
+    return ++run->lookups < LOOKUPS_MAX ? ph_sieve_spend(run, LOOKUP_WORK)
+                                        : ph_sieve_fail(run, PH_ELIMIT, "the script takes too many steps");
+}
 
 /* Matches one VALUE, which :count sees only if IS_COUNTED. */
 static bool match_one(struct ph_sieve_run *run, const struct ph_sieve_node *node, struct ph_bytes value,
@@ -84,15 +91,14 @@ static bool has_mailbox(struct ph_sieve_run *run, struct ph_bytes name, struct p
 {
     const struct ph_sieve_env *env = run->env;
     return env->callbacks.find_mailbox != NULL && (name.ptr == NULL || ph_sieve_is_name(name)) &&
-           ph_sieve_spend(run, LOOKUP_WORK) &&
+           spend_lookup(run) &&
            ph_sieve_found(run, env->callbacks.find_mailbox(env->context, name, use), "the mailboxes");
 }
 
 static bool has_mailbox_id(struct ph_sieve_run *run, struct ph_bytes id)
 {
     const struct ph_sieve_env *env = run->env;
-    return env->callbacks.find_mailbox_id != NULL && ph_sieve_is_atom(id) &&
-           ph_sieve_spend(run, LOOKUP_WORK) &&
+    return env->callbacks.find_mailbox_id != NULL && ph_sieve_is_atom(id) && spend_lookup(run) &&
            ph_sieve_found(run, env->callbacks.find_mailbox_id(env->context, id), "the mailboxes");
 }
 
@@ -161,7 +167,7 @@ static bool test_duplicate(struct ph_sieve_run *run, const struct ph_sieve_node 
     if (id.ptr == NULL) {
         id = id_in_field(run, field.ptr != NULL ? field : PH_BYTES("message-id"));
     }
-    if (id.len == 0 || seconds == 0 || !ph_sieve_spend(run, LOOKUP_WORK)) {
+    if (id.len == 0 || seconds == 0 || !spend_lookup(run)) {
         return false;
     }
     const struct ph_bytes identity[] = {ph_sieve_expand(run, ph_sieve_value(node, PH_SIEVE_TAG(HANDLE))), id};

@@ -109,6 +109,7 @@ struct ph_sieve_run {
     unsigned includes;
     PH_ARRAY(struct ph_sieve_included) included;
     PH_ARRAY(struct ph_sieve_global) globals;
+    unsigned lookups;
 };
 
 /* ---- Errors and budgets (run.c) ---- */

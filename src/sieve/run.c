@@ -100,10 +100,12 @@ static void begin_script(struct ph_sieve_run *run, struct ph_sieve_diagnostic *d
     *diagnostic = (struct ph_sieve_diagnostic){0};
     run->diagnostic = diagnostic;
     run->code = PH_OK;
-    run->work = PH_SIEVE_WORK_MAX;
+    const int64_t *left = run->env->work_left;
+    run->work = left != NULL && *left < PH_SIEVE_WORK_MAX ? *left : PH_SIEVE_WORK_MAX;
     run->memory = 0;
     run->scratch_bytes = 0;
     run->includes = 0;
+    run->lookups = 0;
     run->first_action = run->actions.count;
     run->has_vacation = false;
     run->has_explicit_keep = false;
@@ -152,6 +154,7 @@ int ph_sieve_run_script(struct ph_sieve_run *run, struct ph_sieve_script *script
     const struct ph_sieve_action keep = run->keep;
     const struct ph_bytes edited = run->message.edited;
     begin_script(run, out_diagnostic);
+    const int64_t work = run->work;
     name = ph_arena_strdup(&run->arena, ph_bytes_str(name));
     ph_sieve_execute(run, script, name);
     struct ph_bytes header = ph_sieve_edited_header(run);
@@ -161,6 +164,9 @@ int ph_sieve_run_script(struct ph_sieve_run *run, struct ph_sieve_script *script
     }
     if (run->code != PH_OK) {
         roll_back(run, &keep, edited);
+    }
+    if (run->env->work_left != NULL) {
+        *run->env->work_left -= work - run->work;
     }
     end_script(run);
     return run->code;

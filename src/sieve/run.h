@@ -72,6 +72,8 @@ struct ph_sieve_env {
     void *context;
 
     struct ph_sieve_strings other_recipients; /* further RCPT TO addresses that lead to the same user */
+    /* NULL, or a budget of steps besides each script's own. It becomes negative if it runs out, and the actions are then void. */
+    int64_t *work_left;
 };
 
 enum ph_sieve_action_kind {

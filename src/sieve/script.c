@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "sieve/compiler-private.h"
 
-enum { COMPILE_WORK_MAX = 100 * 1000 * 1000, SCRIPT_MEMORY_MAX = 16 << 20 };
+enum { COMPILE_WORK_MAX = 100 * 1000 * 1000, SOURCE_BYTE_WORK = 8, SCRIPT_MEMORY_MAX = 16 << 20 };
 
 bool ph_sieve_invalid(struct ph_sieve_compiler *c, struct ph_sieve_position at, const char *fmt, ...)
 {
@@ -41,6 +41,12 @@ bool ph_sieve_check_budget(struct ph_sieve_compiler *c, struct ph_sieve_position
 int ph_sieve_compile(struct ph_bytes source, struct ph_sieve_script **out_script,
                      struct ph_sieve_diagnostic *out_diagnostic)
 {
+    return ph_sieve_compile_within(source, NULL, out_script, out_diagnostic);
+}
+
+int ph_sieve_compile_within(struct ph_bytes source, int64_t *work_left, struct ph_sieve_script **out_script,
+                            struct ph_sieve_diagnostic *out_diagnostic)
+{
     struct ph_sieve_compiler c = {.at = {1, 1}, .work = COMPILE_WORK_MAX, .diagnostic = out_diagnostic};
     *out_script = NULL;
     *out_diagnostic = (struct ph_sieve_diagnostic){0};
@@ -48,6 +54,11 @@ int ph_sieve_compile(struct ph_bytes source, struct ph_sieve_script **out_script
         ph_sieve_exceeds(&c, c.at, "the script is larger than %d bytes", PH_SIEVE_SCRIPT_BYTES_MAX);
         return c.code;
     }
+    if (work_left != NULL) {
+        *work_left -= SOURCE_BYTE_WORK * (int64_t)source.len;
+        c.work = *work_left < c.work ? *work_left : c.work;
+    }
+    const int64_t work = c.work;
     c.script = ph_zalloc(sizeof *c.script);
     atomic_init(&c.script->references, 1);
     ph_arena_init(&c.script->arena, 0);
@@ -63,6 +74,9 @@ int ph_sieve_compile(struct ph_bytes source, struct ph_sieve_script **out_script
         *out_script = c.script;
     } else {
         ph_sieve_script_unref(&c.script);
+    }
+    if (work_left != NULL) {
+        *work_left -= work - c.work;
     }
     ph_arena_fini(&c.scratch);
     ph_buf_fini(&c.string);

@@ -32,6 +32,10 @@ struct ph_sieve_script;
  * fill *OUT_DIAGNOSTIC. */
 int ph_sieve_compile(struct ph_bytes source, struct ph_sieve_script **out_script,
                      struct ph_sieve_diagnostic *out_diagnostic) PH_MUST_USE;
+/* Like ph_sieve_compile, but subtracts its steps from *WORK_LEFT, unless that is NULL. If it fails and *WORK_LEFT is negative, the
+ * script may be valid. */
+int ph_sieve_compile_within(struct ph_bytes source, int64_t *work_left, struct ph_sieve_script **out_script,
+                            struct ph_sieve_diagnostic *out_diagnostic) PH_MUST_USE;
 
 struct ph_sieve_script *ph_sieve_script_ref(struct ph_sieve_script *script);
 /* Drops a reference and clears *SCRIPT, which may be NULL. */

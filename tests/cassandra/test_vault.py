@@ -62,3 +62,17 @@ def test_each_server_tells_what_it_did(two, owner):
 
     assert events(two[0]) == ["stored", "is in the vault, deleted from"]
     assert events(two[1]) == ["deleted", "is in the vault, deleted from"]
+
+
+def test_the_size_limit_purges_the_oldest_messages(make_keyspace):
+    quota = {"messages": 1, "warnings": []}
+    with Server({**make_keyspace(profile="lwt"), "vault": {"days": 30, "quota_percent": 200}, "quota": quota}) as server:
+        account = Account(server, f"limited@{DOMAIN}", "correct-horse-battery")
+        server.domain_add(DOMAIN)
+        server.user_add(account.user, account.password)
+        for mail in MAILS:
+            account.deliver(mail)
+            with account.pop3() as client:
+                client.dele(1)
+        kept = json.loads(server.cli("--json", "deleted", "list", account.user).stdout)
+        assert sorted(item["subject"] for item in kept) == ["milk", "sugar"]

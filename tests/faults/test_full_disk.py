@@ -18,6 +18,7 @@ from support.imap import Client, Plain, Refused
 from support.jmap import Jmap
 from support.octets import assert_delivered
 from support.posthouse import Server
+from support.process import until
 from support.small_disk import SmallDisk
 
 DISK_BYTES = 32 << 20
@@ -244,6 +245,22 @@ def test_held_mail_cannot_be_deleted_on_a_full_disk(kind):
         assert b"hold" not in client.command(b"EXPUNGE", b"NO")
         assert account.server.cli("mailbox", "clear", USER, "INBOX", "--yes", check=False).returncode != 0
         assert account.count() == 1 and not account.server.events("vault-full")
+
+
+def test_a_hold_that_fills_the_disk_is_reported():
+    def texts(*words):
+        return account.server.cli("--json", *words, check=False).stdout.decode()
+
+    with serving("tmpfs") as (account, _), Plain(account.server.address("imap"), USER, PASSWORD) as client:
+        account.server.cli("hold", "add", "example.org", "--reason", "case 1")
+        assert "legal hold" not in texts("attention")
+        account.deliver(*[b"Subject: large\r\n\r\n" + (b"x" * 998 + b"\r\n") * 9000] * 4)
+        client.command(b"SELECT INBOX")
+        client.command(b"STORE 1:* +FLAGS.SILENT (\\Deleted)")
+        client.command(b"EXPUNGE")
+        until(lambda: "legal holds keep 35 MiB of deleted mail" in texts("health", "disk"))
+        assert USER not in texts("health")
+        assert f"{USER} has the most deleted mail under a legal hold: 35 MiB" in texts("attention")
 
 
 def test_retention_does_not_bypass_the_vault(kind, tmp_path):

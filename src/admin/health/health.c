@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "admin/health/health-private.h"
+#include "admin/health/held_mail.h"
 #include "admin/operations/operations.h"
 #include "base/jobs.h"
 #include "base/mem.h"
@@ -35,7 +36,13 @@ struct ph_health {
     struct ph_cond changed;
     unsigned count;
     struct look looks[PH_HEALTH_MAX];
+    struct ph_held_mail_cache held_mail;
 };
+
+struct ph_held_mail_cache *ph_health_held_mail(struct ph_health *health)
+{
+    return &health->held_mail;
+}
 
 const char *ph_health_status_name(enum ph_health_status status)
 {
@@ -151,6 +158,7 @@ int ph_health_new(const struct ph_health_options *options, struct ph_health **ou
     struct ph_health *health = ph_zalloc(sizeof *health);
     health->options = *options;
     pthread_mutex_init(&health->lock, NULL);
+    pthread_mutex_init(&health->held_mail.lock, NULL);
     ph_cond_init(&health->changed);
     unsigned threads = 0;
     for (unsigned i = 0; i < ph_health_check_count; i++) {
@@ -175,6 +183,7 @@ void ph_health_free(struct ph_health **health_ptr)
     if (health != NULL) {
         ph_jobs_free(&health->jobs);
         ph_cond_fini(&health->changed);
+        pthread_mutex_destroy(&health->held_mail.lock);
         pthread_mutex_destroy(&health->lock);
         free(health);
     }

@@ -12,6 +12,7 @@
 #include "acme/acme.h"
 #include "admin/health/erasure_state.h"
 #include "admin/health/health-private.h"
+#include "admin/health/held_mail.h"
 #include "admin/health/mirrors.h"
 #include "admin/operations/operations.h"
 #include "blob/segment/damage.h"
@@ -143,6 +144,15 @@ void ph_health_disk(const char *directory, uint64_t message_max_bytes, struct ph
 static void check_disk(const struct ph_health_options *options, struct ph_health_finding *finding)
 {
     ph_health_disk(options->admin->data_dir, options->admin->message_max_bytes, finding);
+    const struct ph_held_mail held = ph_held_mail_get(options->admin);
+    if (held.fills_disk) {
+        const size_t len = strlen(finding->cause);
+        (void)snprintf(
+            finding->cause + len, sizeof finding->cause - len,
+            "%slegal holds keep %llu MiB of deleted mail, more than is free: add space, or end a hold",
+            len > 0 ? "; " : "", (unsigned long long)((held.bytes + (1 << 20) - 1) >> 20));
+        finding->status = finding->status == PH_HEALTHY ? PH_DEGRADED : finding->status;
+    }
 }
 
 /* ---- What waits ---- */

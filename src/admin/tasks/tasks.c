@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/tasks/schedule.h"
+#include "admin/tasks/task_share.h"
 #include "admin/tasks/tasks-private.h"
 #include "base/mem.h"
 #include "db/trusted_date.h"
@@ -103,27 +104,52 @@ static bool is_last_of_its_kind(const struct ph_task_row *rows, const struct ph_
     return true;
 }
 
-/* Adds to PLAN that what is too old or too much of the history goes. PH_ELIMIT: too much waits. */
-static int make_room(struct ph_tasks *tasks, struct ph_plan *plan, struct ph_error *err)
+struct tally {
+    unsigned own;
+    unsigned all;
+};
+
+/* The site has MAX to itself. The customers share it, but each one always has a tenth. */
+static bool is_used_up(const struct tally *tally, struct ph_bytes submitter, unsigned max)
+{
+    return submitter.len == 0 ? tally->own >= max : tally->all >= max && tally->own >= max / 10;
+}
+
+static bool is_of(struct ph_tasks *tasks, const struct ph_task_row *row, struct ph_bytes submitter,
+                  struct ph_arena *arena)
+{
+    return ph_bytes_eq(ph_task_submitter(tasks->options.admin->accounts, row->arguments, arena), submitter);
+}
+
+/* Adds to PLAN the removal of old history, and of the surplus history of ADDED's submitter. PH_ELIMIT: too many of their tasks wait. */
+static int make_room(struct ph_tasks *tasks, const struct ph_task_row *added, struct ph_plan *plan,
+                     struct ph_error *err)
 {
     struct ph_task_row *rows = NULL;
     int result = ph_store_task_list(tasks->db, plan->arena, &rows, err);
     const int64_t trusted_ms = ph_trusted_ms(tasks->db, tasks->clock);
-    unsigned open = 0;
-    unsigned ended = 0;
+    const struct ph_bytes submitter =
+        ph_task_submitter(tasks->options.admin->accounts, added->arguments, plan->arena);
+    struct tally open = {0};
+    struct tally ended = {0};
     for (const struct ph_task_row *row = rows; row != NULL; row = row->next) {
-        open += ph_task_row_has_ended(row) ? 0 : 1;
-        ended += ph_task_row_has_ended(row) ? 1 : 0;
+        struct tally *tally = ph_task_row_has_ended(row) ? &ended : &open;
+        tally->all++;
+        tally->own += is_of(tasks, row, submitter, plan->arena) ? 1 : 0;
     }
-    if (result == PH_OK && open >= OPEN_MAX) {
-        return ph_fail(err, PH_ELIMIT, "too many tasks: %u are already queued", open);
+    if (result == PH_OK && is_used_up(&open, submitter, OPEN_MAX)) {
+        return ph_fail(err, PH_ELIMIT, "too many tasks: %u are already queued; wait for them, or cancel some",
+                       open.own);
     }
     for (const struct ph_task_row *row = rows; result == PH_OK && row != NULL; row = row->next) {
-        bool is_old = trusted_ms - row->ended_ms > HISTORY_MS;
-        if (ph_task_row_has_ended(row) && (is_old || ended >= HISTORY_MAX) &&
+        const bool is_old = trusted_ms - row->ended_ms > HISTORY_MS;
+        const bool is_own = is_of(tasks, row, submitter, plan->arena);
+        if (ph_task_row_has_ended(row) &&
+            (is_old || (is_own && is_used_up(&ended, submitter, HISTORY_MAX))) &&
             !is_last_of_its_kind(rows, row, ph_tasks_now_ms(tasks))) {
             ph_store_task_remove(plan, &row->id);
-            ended--;
+            ended.all--;
+            ended.own -= is_own ? 1 : 0;
         }
     }
     return result;
@@ -155,7 +181,7 @@ int ph_tasks_submit(struct ph_tasks *tasks, const char *operation, const json_t 
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    result = make_room(tasks, &plan, err);
+    result = make_room(tasks, &row, &plan, err);
     if (result == PH_OK) {
         ph_store_task_put(&plan, &row);
         result = ph_db_apply(tasks->db, &plan, err);

@@ -3,7 +3,7 @@
  * Tasks: operations that the server does by itself, with nobody waiting. Their rows (store/task_row.h) outlive the server:
  * one that stops or is killed goes on with them when it starts again, each from where its operation noted how far it was.
  *
- * Few run at a time, the others wait in the order in which they were submitted. Two of the same operation never run at once (but for one
+ * Few run at a time, the others wait for the turn of their submitter (task_share.h). Two of the same operation never run at once (but for one
  * that comes round by itself beside one that somebody asked for), in the whole cluster: a row of the lock across nodes (mailbox/node_lock.h) that dies of itself says who has it. A task
  * belongs to the server that it was submitted to, as long as that says that it lives; any other takes it over then. Between
  * datacenters the lock is advisory, and an operation that may be a task bears to run twice.

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "admin/tasks/schedule.h"
+#include "admin/tasks/task_share.h"
 #include "admin/tasks/tasks-private.h"
 #include "base/future.h"
 #include "task/repair/scrub_parts.h"
@@ -282,9 +283,25 @@ static int try_to_begin(struct ph_tasks *tasks, struct ph_task_slot *slot, const
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-static int consider(struct ph_tasks *tasks, const struct ph_task_row *row, struct ph_arena *arena,
+/* Reports whether SUBMITTER is a customer whose tasks occupy half of the slots. */
+static bool has_used_share(struct ph_tasks *tasks, struct ph_bytes submitter, struct ph_arena *arena)
+{
+    unsigned running = 0;
+    for (unsigned i = 0; submitter.len > 0 && i < tasks->options.running_max; i++) {
+        const struct ph_task_slot *slot = &tasks->slots[i];
+        if (slot->run != NULL &&
+            ph_bytes_eq(ph_task_submitter(tasks->options.admin->accounts, slot->row.arguments, arena),
+                        submitter)) {
+            running++;
+        }
+    }
+    return 2 * running >= tasks->options.running_max;
+}
+
+static int consider(struct ph_tasks *tasks, const struct ph_task_turn *turn, struct ph_arena *arena,
                     struct ph_error *err)
 {
+    const struct ph_task_row *row = turn->row;
     struct ph_task_slot *room = NULL;
     bool has_same_operation = false;
     for (unsigned i = 0; i < tasks->options.running_max; i++) {
@@ -310,7 +327,9 @@ static int consider(struct ph_tasks *tasks, const struct ph_task_row *row, struc
     if (is_lost) {
         return cancel_waiting(tasks, row, err);
     }
-    return room == NULL || has_same_operation ? PH_OK : try_to_begin(tasks, room, row, arena, err);
+    return room == NULL || has_same_operation || has_used_share(tasks, turn->submitter, arena)
+               ? PH_OK
+               : try_to_begin(tasks, room, row, arena, err);
 }
 
 static void look_for_work(struct ph_tasks *tasks)
@@ -320,8 +339,10 @@ static void look_for_work(struct ph_tasks *tasks)
     struct ph_error err = {0};
     ph_arena_init(&arena, 0);
     int result = ph_store_task_list(tasks->db, &arena, &row, &err);
-    for (; result == PH_OK && row != NULL; row = row->next) {
-        result = consider(tasks, row, &arena, &err);
+    size_t count = 0;
+    const struct ph_task_turn *turns = ph_task_turns(tasks->options.admin->accounts, row, &arena, &count);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        result = consider(tasks, &turns[i], &arena, &err);
     }
     if (result != PH_OK) {
         note_trouble(tasks, result, &err);

@@ -265,6 +265,7 @@ static const struct {
     {2, "quarantine_holds", "true"},
     {3, "add_users_unclaimed", "false"},
     {3, "directories", ""},
+    {3, "quota_percent", "300"},
 };
 
 static bool has_limit(struct ph_config_document *document, const char *name)

@@ -112,6 +112,7 @@ void ph_server_fill_contexts(struct ph_server *server)
         .errors_max = root->limits.errors,
         .timeout_ms = root->managesieve.idle_seconds * 1000U,
         .login_timeout_ms = root->managesieve.login_seconds * 1000U,
+        .deliveries = server->layers.deliveries,
     };
     server->smtp = (struct ph_smtp_context){
         .deliveries = server->layers.deliveries,

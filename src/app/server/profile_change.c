@@ -11,6 +11,7 @@
 #include "app/server/notify.h"
 #include "app/server/server.h"
 #include "app/storage/cassandra.h"
+#include "delivery/filing/script_threads.h"
 
 enum {
     PATIENCE_MS = 2000, /* most sessions are over by then */
@@ -51,6 +52,7 @@ static void leave(struct ph_server *server)
     ph_server_inbound_stop(&server->inbound);
     ph_server_milters_stop(&server->milters);
     ph_auth_hurry(server->layers.auth);
+    ph_script_threads_hurry(server->layers.deliveries);
     ph_pool_end_sessions(server->pool, GRACE_MS);
     ph_notify_alive();
     ph_server_end_work(server);

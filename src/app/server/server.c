@@ -23,6 +23,7 @@
 #include "base/periodic.h"
 #include "db/optional.h"
 #include "db/trusted_date.h"
+#include "delivery/filing/script_threads.h"
 #include "delivery/statistics.h"
 #include "mailbox/view/view.h"
 
@@ -293,6 +294,7 @@ static void stop_by_signal(void *ctx, int number)
     ph_pool_stop(server->pool);
     if (has_store) {
         ph_auth_hurry(server->layers.auth); /* sessions that wait for a login are waited for */
+        ph_script_threads_hurry(server->layers.deliveries);
     }
 }
 

@@ -403,6 +403,7 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
         .shares_with_anyone = layers->config->root->imap.share_with_anyone,
         .history = layers->history,
         .has_vault = layers->config->root->vault.days > 0,
+        .vault_quota_percent = layers->config->root->vault.quota_percent,
     };
     int result = ph_mailboxes_new(&options, &layers->mailboxes, err);
     free(text_index);

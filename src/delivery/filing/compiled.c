@@ -362,7 +362,7 @@ static bool is_unchanged(struct ph_compiled_scripts *cache, struct ph_bytes user
 }
 
 int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_bytes user,
-                            const struct ph_active_script *active, struct ph_bytes name,
+                            const struct ph_active_script *active, struct ph_bytes name, int64_t *work_left,
                             struct ph_sieve_script **out_script, struct ph_sieve_diagnostic *out_diagnostic,
                             struct ph_error *err)
 {
@@ -378,7 +378,9 @@ int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_bytes u
     const bool is_new = source.ptr == NULL;
     int result = is_new ? ph_scripts_get(cache->mailboxes, &access, user, name, &arena, &source, err) : PH_OK;
     if (result == PH_OK) {
-        result = ph_sieve_compile(source, out_script, out_diagnostic) == PH_OK ? PH_OK : PH_EINVALID;
+        result = ph_sieve_compile_within(source, work_left, out_script, out_diagnostic) == PH_OK
+                     ? PH_OK
+                     : PH_EINVALID;
     } else if (result == PH_EINVALID) {
         result = PH_ENOTFOUND; /* no script can have this name */
     } else if (result == PH_ELIMIT) {

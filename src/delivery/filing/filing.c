@@ -341,11 +341,27 @@ static void put_header(struct ph_buf *out, const struct decision *d)
     ph_buf_bytes(out, d->input->rest);
 }
 
+/* The scripts that a redirect runs cannot be repeated, because the actions before it have been executed. So they must start on a
+ * script thread. */
+static bool runs_other_scripts(const struct decision *d, const struct ph_filter_result *outcome)
+{
+    for (size_t i = 0; i < outcome->count; i++) {
+        struct ph_sieve_action action = outcome->actions[i];
+        if (action.kind == PH_SIEVE_REDIRECT &&
+            ph_former_follow_action(d->delivery, d->user, &action) == PH_OK &&
+            ph_redirect_runs_scripts(d->delivery, &action)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int run_scripts(struct decision *d, const struct ph_active_script *active)
 {
     struct ph_delivery *delivery = d->delivery;
     const struct ph_spam_verdict allowed = {.is_tested = true};
     const bool is_waived = delivery->verdict.spam.is_spam && !ph_access_is_spam(delivery, d->user, d->user);
+    const bool must_be_short = d->input->redirect_depth == 0 && delivery->long_target != d->index + 1;
     const struct ph_filter_message message = {
         .spool = &delivery->spool,
         .header_bytes = ph_delivery_header_bytes(delivery),
@@ -359,10 +375,17 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
         .peer = delivery->origin.by.peer,
         .spam = is_waived ? &allowed : &delivery->verdict.spam,
         .is_dry_run = delivery->is_dry_run,
+        .work_left = must_be_short ? &delivery->script_work : NULL,
     };
     struct ph_filter_result outcome;
     d->filter = ph_filter_new(delivery->shared, d->user);
     int result = ph_filter_run_with(d->filter, active, NULL, NULL, &message, &outcome, &delivery->error);
+    if (must_be_short &&
+        (delivery->script_work < 0 || (result == PH_OK && runs_other_scripts(d, &outcome)))) {
+        delivery->long_target = d->index + 1;
+        delivery->awaits_script_thread = true;
+        result = PH_EBUSY;
+    }
     if (result == PH_OK) {
         result = execute_all(d, &outcome);
     }
@@ -402,7 +425,13 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
                  ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
              : has_scripts ? run_scripts(&d, &active)
                            : keep(&d);
-    delivery->targets.list[index].state = PH_TARGET_DECIDED;
+    target = &delivery->targets.list[index];
+    target->state = PH_TARGET_DECIDED;
+    if (delivery->awaits_script_thread) {
+        target->state = PH_TARGET_UNDECIDED;
+        target->filing =
+            NULL; /* the user may have no script by then, and an empty filing would discard the message */
+    }
     ph_buf_fini(&header);
     return result;
 }

@@ -93,7 +93,8 @@ size_t ph_filing_put_trace(struct ph_buf *out, const struct ph_delivery *deliver
 /* ---- filing.c ---- */
 
 /* Sets `filing` of every target that does not get one plain copy in INBOX, and adds the targets of local redirects. PH_EDENIED:
- * every recipient rejects the message. Other errors are the store's. */
+ * every recipient rejects the message. Other errors are the store's, unless `awaits_script_thread` is set: the caller
+ * then repeats the call on a script thread (script_threads.h), and it continues with `long_target`. */
 int ph_filing_decide(struct ph_delivery *delivery, const struct ph_filing_input *input) PH_MUST_USE;
 /* Decides for one target, unless that has been done. A target that the envelope names gets the message as it arrived, even if a
  * redirect reaches it first. */
@@ -110,6 +111,8 @@ int ph_filing_add_to_plan(struct ph_delivery *delivery, const struct ph_trace *t
  * the delivery's error has the reason for the user. PH_ECONFLICT: it is spam, which the user must keep. Other errors are the store's. */
 int ph_redirect_prepare(struct ph_delivery *delivery, unsigned index, const struct ph_sieve_action *action,
                         struct ph_bytes header, const struct ph_filing_input *input) PH_MUST_USE;
+/* Reports whether ACTION may run the scripts of another user. */
+bool ph_redirect_runs_scripts(struct ph_delivery *delivery, const struct ph_sieve_action *action);
 int ph_redirect_enqueue(struct ph_delivery *delivery, const struct ph_delivery_target *target,
                         const struct ph_redirect *redirect, bool is_utf8) PH_MUST_USE;
 

@@ -15,6 +15,7 @@
 #include "mailbox/user/duplicates.h"
 
 enum { PIECE_BYTES = 32768, KEYWORD_BYTES_MAX = 255, CERTAIN_PERCENT = 100, DEFAULT_SPAM_THRESHOLD = 5 };
+enum { BODY_BYTES_PER_STEP = 16 };
 
 struct ph_filter {
     struct ph_deliveries *deliveries;
@@ -75,6 +76,13 @@ static int read_body(void *context, struct ph_buf *out)
     struct ph_filter *filter = context;
     struct ph_spool *spool = filter->message->spool;
     uint8_t piece[PIECE_BYTES];
+    int64_t *work_left = filter->message->work_left;
+    if (work_left != NULL) {
+        *work_left -= (int64_t)(spool->size / BODY_BYTES_PER_STEP);
+        if (*work_left < 0) {
+            return PH_EBUSY;
+        }
+    }
     for (uint64_t at = filter->message->header_bytes; at < spool->size && !out->has_overflowed;
          at += PIECE_BYTES) {
         const size_t len = spool->size - at < PIECE_BYTES ? (size_t)(spool->size - at) : PIECE_BYTES;
@@ -140,8 +148,8 @@ static int find_script(struct ph_filter *filter, struct ph_bytes name, bool is_g
 {
     struct ph_compiled_scripts *cache = filter->deliveries->scripts;
     if (!is_global) {
-        return ph_compiled_scripts_get(cache, filter->user, &filter->active, name, out_script, out_diagnostic,
-                                       &filter->error);
+        return ph_compiled_scripts_get(cache, filter->user, &filter->active, name, filter->message->work_left,
+                                       out_script, out_diagnostic, &filter->error);
     }
     const struct ph_admin_scripts *global = &filter->admin->scripts[PH_SCRIPTS_GLOBAL];
     for (size_t i = 0; i < global->count; i++) {
@@ -236,6 +244,7 @@ static int make_env(struct ph_filter *filter, const struct ph_filter_message *me
                       .load_script = load_script,
                       .trace = message->trace == NULL ? NULL : trace},
         .context = filter,
+        .work_left = message->work_left,
     };
     return PH_OK;
 }
@@ -319,6 +328,9 @@ int ph_filter_run_with(struct ph_filter *filter, const struct ph_active_script *
     if (result == PH_OK && script == NULL) {
         result = run_active_script(filter);
         result = result == PH_OK ? run_admin_scripts(filter, PH_SCRIPTS_AFTER) : result;
+    }
+    if (message->work_left != NULL && *message->work_left < 0) {
+        return PH_EBUSY;
     }
     if (result != PH_OK) {
         return ph_fail(err, result, "%s", filter->error.text);

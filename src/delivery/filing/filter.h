@@ -31,6 +31,7 @@ struct ph_filter_message {
     void (*trace)(void *context, const char *script_name, unsigned line, unsigned depth, const char *text);
     void *trace_context;
     struct ph_sieve_strings other_recipients; /* that lead to the same user */
+    int64_t *work_left; /* optional; if it becomes negative, the run fails with PH_EBUSY */
 };
 
 /* Valid until the filter's next run or its end. */

@@ -10,6 +10,7 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "base/utf8.h"
+#include "delivery/filing/compiled.h"
 #include "delivery/filing/filing.h"
 #include "delivery/intake/auth_results.h"
 #include "delivery/intake/intake.h"
@@ -275,6 +276,25 @@ int ph_redirect_prepare(struct ph_delivery *delivery, unsigned index, const stru
     }
     return result == PH_EDENIED ? ph_fail(&delivery->error, result, "%.100s: %s", shown, delivery->error.text)
                                 : result;
+}
+
+/* ph_redirect_prepare meets any error again, and reports it. */
+bool ph_redirect_runs_scripts(struct ph_delivery *delivery, const struct ph_sieve_action *action)
+{
+    struct ph_resolved resolved;
+    struct ph_active_script active = {0};
+    const bool is_resolved =
+        ph_delivery_resolve_for_user(delivery, action->redirect.address, &resolved) == PH_OK;
+    /* A group counts without a check of its members. So does a forward, whose user keeps the message if it is withheld. */
+    const bool runs_scripts =
+        !is_resolved || resolved.targets.count > 1 || resolved.targets.outside_count > 0 ||
+        (resolved.targets.count == 1 &&
+         (ph_compiled_scripts_has_admin(delivery->shared->scripts) ||
+          ph_scripts_active(delivery->shared->options.mailboxes, resolved.targets.list[0].user, &active,
+                            &delivery->error) != PH_OK ||
+          active.exists));
+    ph_arena_reset(&delivery->lookup);
+    return runs_scripts;
 }
 
 /* ---- Queueing ---- */

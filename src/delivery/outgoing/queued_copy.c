@@ -236,23 +236,12 @@ static void on_signed(struct ph_sign_request *request, int result, struct ph_byt
     delivery->outgoing.resume(delivery, &delivery->outgoing.trace, result);
 }
 
-static struct ph_trace copy_trace(const struct ph_trace *trace, struct ph_arena *arena)
-{
-    struct ph_trace copy = *trace;
-    copy.protocol = ph_arena_strdup(arena, ph_bytes_str(trace->protocol));
-    copy.helo = ph_arena_bytes(arena, trace->helo);
-    copy.peer = trace->peer == NULL ? NULL : ph_arena_copy(arena, trace->peer, sizeof *trace->peer);
-    copy.tls = ph_arena_strdup(arena, ph_bytes_str(trace->tls));
-    copy.comment = trace->comment == NULL ? NULL : ph_arena_strdup(arena, ph_bytes_str(trace->comment));
-    return copy;
-}
-
 int ph_queued_copy_build(struct ph_delivery *delivery, const struct ph_trace *trace)
 {
     if (delivery->outgoing.remotes.count == delivery->outgoing.left_in_queue) {
         return PH_OK;
     }
-    delivery->outgoing.trace = copy_trace(trace, &delivery->arena);
+    delivery->outgoing.trace = ph_trace_copy(trace, &delivery->arena);
     return build(delivery);
 }
 

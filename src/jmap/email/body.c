@@ -19,21 +19,17 @@ static const char *const usual[] = {"partId",  "blobId",      "size", "name",   
 
 void ph_jmap_put_way(const struct ph_part *part, char separator, struct ph_buf *out)
 {
-    unsigned number = 1;
     if (part->parent == NULL) {
         if (part->kind != PH_PART_MULTIPART) {
             ph_buf_byte(out, '1');
         }
         return;
     }
-    for (const struct ph_part *at = part->parent->children; at != part; at = at->next) {
-        number++;
-    }
     if (part->parent->parent != NULL) {
         ph_jmap_put_way(part->parent, separator, out);
         ph_buf_byte(out, (uint8_t)separator);
     }
-    ph_buf_u64(out, number);
+    ph_buf_u64(out, part->index + 1);
 }
 
 int ph_jmap_take_body_request(struct ph_jmap_call *call, struct ph_jmap_body_request *out_request)

@@ -67,14 +67,12 @@ static int transfer(struct ph_mailboxes *mailboxes, const struct ph_mailbox *fro
     return result;
 }
 
-static int purge_some(const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count, void *ctx,
-                      struct ph_error *err);
-
-/* Those of IDS that are in the vault since before BEFORE_MS, and in FROM, which may be NULL. */
+/* Those of IDS that are in the vault since before BEFORE_MS, and in FROM, which may be NULL. With FROM, adds the messages that
+ * are only there to *MISSING. */
 static int find_old(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
                     const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count,
                     int64_t before_ms, struct ph_arena *arena, struct ph_message_state *out_old,
-                    size_t *out_count, struct ph_error *err)
+                    size_t *out_count, struct ph_usage *missing, struct ph_error *err)
 {
     struct ph_message_state *states = ph_alloc(2 * count * sizeof *states);
     int result = ph_store_message_state_get(mailboxes->db, &vault->id, ids, count, arena, states, err);
@@ -89,6 +87,10 @@ static int find_old(struct ph_mailboxes *mailboxes, const struct ph_mailbox *fro
             ph_trusted_stamp_ms(&date, row->save_date_ms) < before_ms) {
             out_old[(*out_count)++] = states[i];
         }
+        if (from != NULL && states[count + i].exists && !states[i].exists) {
+            missing->messages++;
+            missing->octets += states[count + i].row.full_content_octets;
+        }
     }
     free(states);
     return result;
@@ -97,7 +99,7 @@ static int find_old(struct ph_mailboxes *mailboxes, const struct ph_mailbox *fro
 /* What was kept here before and came back to its mailbox is deleted now, not then. What is not in its mailbox has nothing but this. */
 static int renew(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
                  const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count,
-                 struct ph_error *err)
+                 struct ph_usage *missing, struct ph_error *err)
 {
     struct ph_message_state *old = ph_alloc(count * sizeof *old);
     struct ph_uuid *old_ids = ph_alloc(count * sizeof *old_ids);
@@ -107,8 +109,8 @@ static int renew(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
     struct ph_plan plan;
     ph_arena_init(&arena, 16U << 10);
     ph_plan_init(&plan, &arena);
-    int result =
-        find_old(mailboxes, from, vault, ids, count, now_ms - AGE_MIN_MS, &arena, old, &old_count, err);
+    int result = find_old(mailboxes, from, vault, ids, count, now_ms - AGE_MIN_MS, &arena, old, &old_count,
+                          missing, err);
     const bool is_in_place = mailboxes->caps.can_update_save_date;
     for (size_t i = 0; result == PH_OK && i < old_count; i++) {
         old_ids[i] = old[i].row.message_id;
@@ -118,7 +120,7 @@ static int renew(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
     }
     if (result == PH_OK && old_count > 0) {
         result = is_in_place ? ph_db_apply(mailboxes->db, &plan, err)
-                             : purge_some(vault, old_ids, old_count, mailboxes, err);
+                             : ph_vault_expunge(vault, old_ids, old_count, mailboxes, err);
     }
     ph_arena_fini(&arena);
     free(old_ids);
@@ -161,7 +163,11 @@ static int copy_in(struct ph_mailboxes *mailboxes, const struct ph_holding *hold
         struct ph_error ignored = {0};
         may_ask = may_ask &&
                   ph_store_catch_up_messages(mailboxes->db, &from->id, ids + at, size, &ignored) == PH_OK;
-        result = renews ? renew(mailboxes, from, &vault, ids + at, size, err) : PH_OK;
+        struct ph_usage added = {0};
+        result = renews ? renew(mailboxes, from, &vault, ids + at, size, &added, err) : PH_OK;
+        if (result == PH_OK && !holding->is_held) {
+            ph_vault_make_room(mailboxes, from->user, &added);
+        }
         if (result == PH_OK) {
             result = transfer(mailboxes, from, ids + at, size, &vault, false, &kept, err);
         }
@@ -418,8 +424,8 @@ int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, str
     return result;
 }
 
-static int purge_some(const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count, void *ctx,
-                      struct ph_error *err)
+int ph_vault_expunge(const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count, void *ctx,
+                     struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = ctx;
     int result = PH_OK;
@@ -458,7 +464,7 @@ int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, const 
     ph_arena_init(&picked.arena, 0);
     int result = pick_unheld(mailboxes, user, &picked, err);
     if (result == PH_OK) {
-        result = use_picked(mailboxes, user, &picked, purge_some, mailboxes, err);
+        result = use_picked(mailboxes, user, &picked, ph_vault_expunge, mailboxes, err);
     }
     *out_count = picked.count;
     free(picked.list);
@@ -485,13 +491,13 @@ static int purge_old(const struct ph_mailbox *vault, const struct ph_uuid *ids, 
         struct ph_arena arena;
         ph_arena_init(&arena, 16U << 10);
         result = find_old(aging->mailboxes, NULL, vault, ids + at, size, aging->before_ms, &arena, old,
-                          &old_count, err);
+                          &old_count, NULL, err);
         for (size_t i = 0; i < old_count; i++) {
             old_ids[i] = old[i].row.message_id;
         }
         ph_arena_fini(&arena);
         if (result == PH_OK && old_count > 0) {
-            result = purge_some(vault, old_ids, old_count, aging->mailboxes, err);
+            result = ph_vault_expunge(vault, old_ids, old_count, aging->mailboxes, err);
         }
     }
     free(old_ids);

@@ -16,6 +16,7 @@
 #define PH_MAILBOX_VAULT_H
 
 #include "mailbox/mailbox.h"
+#include "store/account/usage.h"
 
 /* To be called before the messages are deleted, which they may be if it returns PH_OK. */
 int ph_vault_keep(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, const struct ph_uuid *ids,
@@ -69,5 +70,14 @@ int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, const 
 /* The same with what was deleted before BEFORE_MS. */
 int ph_vault_purge(struct ph_mailboxes *mailboxes, struct ph_bytes user, int64_t before_ms, bool is_dry_run,
                    size_t *out_count, struct ph_error *err) PH_MUST_USE;
+
+/* ---- Between vault.c and vault_limit.c ---- */
+
+/* Deletes IDS from one mailbox of a vault. CTX is the mailboxes. */
+int ph_vault_expunge(const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count, void *ctx,
+                     struct ph_error *err) PH_MUST_USE;
+/* Purges the oldest messages of USER's vault if the ADDED ones would take it over its size limit. USER was not held a moment ago.
+ * A failure is logged, and does not stop the deletion. */
+void ph_vault_make_room(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *added);
 
 #endif

@@ -344,6 +344,19 @@ void ph_quota_free_up(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
 
 /* ---- Asking, setting ---- */
 
+int ph_quota_get_limits(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_quota *out_quota,
+                        struct ph_error *err)
+{
+    struct ph_quotas *quotas = mailboxes->quotas;
+    pthread_mutex_lock(&quotas->lock);
+    struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+    const int result = ph_quota_account_limits(quotas, account, err);
+    *out_quota = account->quota;
+    ph_quota_account_release(account);
+    pthread_mutex_unlock(&quotas->lock);
+    return result;
+}
+
 int ph_quota_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                  struct ph_quota *out_quota, struct ph_error *err)
 {

@@ -40,6 +40,9 @@ struct ph_quota {
 /* As it is now; where there is no limit, usage is for administrators alone. PH_EDENIED: another's. */
 int ph_quota_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                  struct ph_quota *out_quota, struct ph_error *err) PH_MUST_USE;
+/* Gets only USER's own limits, which needs no count of their mail. */
+int ph_quota_get_limits(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_quota *out_quota,
+                        struct ph_error *err) PH_MUST_USE;
 /* The part of the limit that is used, of messages or octets, whichever is more; 0 without a limit. */
 unsigned ph_quota_percent(const struct ph_quota *quota);
 

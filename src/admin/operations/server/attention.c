@@ -6,6 +6,7 @@
 #include "admin/health/disk_holders.h"
 #include "admin/health/dns_watch.h"
 #include "admin/health/health.h"
+#include "admin/health/held_mail.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/server/attention-private.h"
 #include "auth/grant.h"
@@ -74,6 +75,21 @@ static void add_finding(struct ph_attention *attention, const struct ph_health_f
     ph_attention_add(attention, item);
 }
 
+/* The health check names no user, because monitoring may not know who is held. */
+static void add_held_mail(struct ph_attention *attention)
+{
+    struct ph_operation *op = attention->op;
+    const struct ph_held_mail held = ph_held_mail_get(op->admin);
+    struct ph_error ignored = {0};
+    if (held.fills_disk && ph_admin_check_scopes(op->request->grant, "hold list", &ignored) == PH_OK) {
+        const char *text =
+            ph_arena_printf(&op->arena, "%s has the most deleted mail under a legal hold: %llu MiB",
+                            held.largest, (unsigned long long)((held.largest_bytes + (1 << 20) - 1) >> 20));
+        ph_attention_add(attention, (struct ph_attention_item){"disk", PH_SEVERITY_WARNING, text,
+                                                               "posthouse hold list", "#/store"});
+    }
+}
+
 static void add_health(struct ph_attention *attention)
 {
     struct ph_health_finding findings[PH_HEALTH_MAX];
@@ -83,6 +99,7 @@ static void add_health(struct ph_attention *attention)
             add_finding(attention, &findings[i]);
         }
     }
+    add_held_mail(attention);
 }
 
 static void add_disk_holders(struct ph_attention *attention, const json_t *state)

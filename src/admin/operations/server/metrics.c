@@ -138,6 +138,7 @@ static ph_scrape_put *const asked[PH_METRIC_COUNT] = {
     [PH_METRIC_DATA] = ph_scrape_disk,
     [PH_METRIC_DISK] = ph_scrape_disk,
     [PH_METRIC_DISK_FREE] = ph_scrape_disk,
+    [PH_METRIC_HELD_MAIL] = ph_scrape_segments,
     [PH_METRIC_SEGMENTS] = ph_scrape_segments,
     [PH_METRIC_CONTENT] = ph_scrape_segments,
     [PH_METRIC_COMPACTED] = ph_scrape_segments,

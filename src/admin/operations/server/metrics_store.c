@@ -2,6 +2,7 @@
 /* What the store has counted of itself, for the operation `metrics`. */
 #include <sys/statvfs.h>
 
+#include "admin/health/held_mail.h"
 #include "admin/metrics-private.h"
 #include "mailbox/deleter/deleter.h"
 
@@ -92,6 +93,7 @@ void ph_scrape_segments(struct ph_scrape *scrape, enum ph_metric metric)
         ph_scrape_value(scrape, metric, "dead",
                         stats->octets > stats->live_octets ? stats->octets - stats->live_octets : 0);
         break;
+    case PH_METRIC_HELD_MAIL: ph_scrape_number(scrape, metric, ph_held_mail_get(scrape->admin).bytes); break;
     case PH_METRIC_COMPACTED: ph_scrape_number(scrape, metric, stats->compacted); break;
     default: ph_scrape_number(scrape, metric, stats->is_broken ? 1 : 0); break;
     }
