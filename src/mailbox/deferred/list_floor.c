@@ -278,7 +278,7 @@ static int take_oldest(struct ph_rows *rows, size_t index, void *ctx, struct ph_
     return result < 0 ? result : PH_OK;
 }
 
-/* The floor before, the mailbox's row without its batches, then what is left up to TO. */
+/* The floor before, the mailbox's row with its last batch, then what is left up to TO. */
 static int look(struct raising *raising, uint64_t to, struct ph_error *err)
 {
     struct ph_db *db = raising->mailboxes->db;
@@ -286,7 +286,7 @@ static int look(struct raising *raising, uint64_t to, struct ph_error *err)
     struct ph_value own_params[2];
     const struct ph_db_read before[] = {
         ph_store_list_floor_read(raising->mailbox, true, params),
-        ph_store_allotment_read(raising->mailbox, INT64_MAX, true, own_params),
+        ph_store_allotment_read_last(raising->mailbox, true, own_params),
     };
     int result = ph_db_query_each(db, before, 2, NULL, take_before, raising, err);
     if (result != PH_OK || raising->floor.floor >= to) {

@@ -69,7 +69,7 @@ int ph_deferred_read_status(struct ph_mailboxes *mailboxes, const struct ph_mail
     struct ph_value params[READS][2];
     const struct ph_db_read reads[READS] = {
         [STATUS] = ph_store_status_read(id, params[STATUS]),
-        [NUMBERS] = ph_store_allotment_read(id, PH_VIEW_MODSEQ_MAX, false, params[NUMBERS]),
+        [NUMBERS] = ph_store_allotment_read_last(id, false, params[NUMBERS]),
         [FLOOR] = ph_store_list_floor_read(id, false, params[FLOOR]),
     };
     ph_arena_init(&comparing.arena, 0);

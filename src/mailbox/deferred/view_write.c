@@ -14,7 +14,7 @@ int ph_deferred_check_uids_available(struct ph_mailboxes *mailboxes, const struc
                                      struct ph_error *err)
 {
     struct ph_value params[2];
-    const struct ph_db_read own = ph_store_allotment_read(mailbox, PH_VIEW_MODSEQ_MAX, true, params);
+    const struct ph_db_read own = ph_store_allotment_read_last(mailbox, true, params);
     struct ph_rows *rows;
     int result = ph_db_query_values(mailboxes->db, own.stmt, own.params, own.param_count, &rows, err);
     ph_rows_end(&rows);

@@ -64,6 +64,14 @@ struct ph_db_read ph_store_allotment_read(const struct ph_uuid *mailbox, uint64_
                                out_params};
 }
 
+struct ph_db_read ph_store_allotment_read_last(const struct ph_uuid *mailbox, bool is_everywhere,
+                                               struct ph_value out_params[2])
+{
+    struct ph_db_read read = ph_store_allotment_read(mailbox, 0, is_everywhere, out_params);
+    read.stmt = is_everywhere ? PH_STMT_ALLOTMENT_LAST_EVERYWHERE : PH_STMT_ALLOTMENT_LAST;
+    return read;
+}
+
 static uint64_t number_at(const struct ph_rows *rows, unsigned column)
 {
     int64_t number;

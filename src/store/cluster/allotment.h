@@ -80,6 +80,9 @@ struct ph_allotment {
 /* The mailbox's own row and its batches behind MODSEQ. IS_EVERYWHERE: from a quorum of every datacenter, which has it then. */
 struct ph_db_read ph_store_allotment_read(const struct ph_uuid *mailbox, uint64_t modseq, bool is_everywhere,
                                           struct ph_value out_params[2]);
+/* The mailbox's own row and its last batch. Never read the row alone: a read repair would copy it to a replica without that batch. */
+struct ph_db_read ph_store_allotment_read_last(const struct ph_uuid *mailbox, bool is_everywhere,
+                                               struct ph_value out_params[2]);
 int ph_store_allotment_take(struct ph_rows *rows, struct ph_arena *arena, struct ph_allotment *out_allotment,
                             struct ph_error *err) PH_MUST_USE;
 
