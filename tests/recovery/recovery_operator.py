@@ -182,7 +182,8 @@ class Operator:
     def require_newer(self, old, damaged):
         model = self.model
         for key, folders in old.items():
-            if key[0] == "mail" and None not in folders and key not in model.deleted and key[2] not in damaged:
+            is_removed = None in old.get(("address", key[1]), ABSENT)  # with their mail
+            if key[0] == "mail" and None not in folders and key not in model.deleted and key[2] not in damaged and not is_removed:
                 model.allow_only(key, (model.values(key) - ABSENT) or folders)
 
     def try_recover(self, *options):
