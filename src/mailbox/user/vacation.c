@@ -360,7 +360,10 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
     vacations->look_took_us = ph_mono_us(mailboxes->clock) - started_us;
     if (vacations->generation != generation || (result != PH_OK && mailboxes->caps.sees_all_changes)) {
         vacations->looked_us = 0; /* the next one looks */
-    } else if (result == PH_OK) {
+    } else {
+        vacations->looked_us = started_us + 1;
+    }
+    if (vacations->generation == generation && result == PH_OK) {
         struct ph_vacations old = *vacations;
         vacations->arena = fresh.arena;
         vacations->list = fresh.list;
@@ -416,7 +419,8 @@ bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
     pthread_mutex_lock(&vacations->lock);
     bool is_old = vacations->looked_us == 0 || (!mailboxes->caps.sees_all_changes &&
                                                 now_us > vacations->looked_us + look_interval_us(mailboxes));
-    vacations->looked_us = is_old ? now_us + 1 : vacations->looked_us;
+    /* Others use a list that is merely old meanwhile. Without a valid one, each reads for itself. */
+    vacations->looked_us = is_old && vacations->looked_us != 0 ? now_us + 1 : vacations->looked_us;
     unsigned generation = vacations->generation;
     pthread_mutex_unlock(&vacations->lock);
     if (is_old) {
