@@ -4,7 +4,7 @@
 _posthouse() {
     local commands="serve check-config init domain dns reports dkim ldap certificate user alias quota vacation app-password admin second-factor support send-as sender poster policy forwarding route relay-recipient sieve mailbox shared-mailbox message history trace search deleted expire hold retention import export account deliver sendmail queue check fix-pop3-inconsistencies solve-mailbox-inconsistencies solve-message-inconsistencies recompute-counters recompute-quotas denormalize-metadata remove-orphaned-content erase index task backup restore schema key mirror store token status health metrics clock doctor connection lockout audit reload drain version help attention statistics"
     local -A actions=(
-        [domain]="add remove list show set suspend resume check"
+        [domain]="add remove rename list show set suspend resume check"
         [dkim]="generate import activate list remove"
         [ldap]="lookup link"
         [certificate]="list renew remove"
@@ -47,8 +47,9 @@ _posthouse() {
     local -A options=(
         ["init"]=" --password-stdin --yes --hostname --domain --user --ports --address --certificate --key --encryption-key --acme --acme-ca-file --data-dir --force"
         ["domain remove"]=" --yes --dry-run --with-users --force"
+        ["domain rename"]=" --dry-run"
         ["domain list"]=" --totals"
-        ["domain set"]=" --isolation --user-limit --total-bytes --total-messages"
+        ["domain set"]=" --dry-run --isolation --user-limit --total-bytes --total-messages --force --customer"
         ["reports"]=" --mailbox --user --until --since"
         ["dkim generate"]=" --selector --algorithm"
         ["dkim activate"]=" --force"
@@ -61,7 +62,7 @@ _posthouse() {
         ["user list"]=" --long"
         ["user passwd"]=" --password-stdin --revoke-tokens"
         ["user set"]=" --protocols --display-name --networks --oidc-subject"
-        ["user rename"]=" --no-alias"
+        ["user rename"]=" --dry-run --no-alias"
         ["user verify"]=" --password-stdin"
         ["alias add"]=" --type"
         ["alias remove"]=" --type"
@@ -137,7 +138,7 @@ _posthouse() {
         ["drain"]=" --timeout --delay"
         ["version"]=" --version"
     )
-    local -A takes_value=( [--config]=FILE [-c]=FILE [--set]=KEY=VALUE [-s]=KEY=VALUE [--type]=TYPE [-t]=TYPE [--mailbox]=NAME [-m]=NAME [--sender]=SENDER [-f]=SENDER [--messages]=NUMBER [--bytes]=SIZE [--format]=FORMAT [--uidl-format]=TEXT [--map]=FILE [--scheme]=NAME [--rate]=ROWS [--wait]=SECONDS [--age]=TIME [--generation]=NAME [--to]=TARGET [--keep]=NUMBER [--at]=TIME [--hostname]=NAME [--domain]=DOMAIN [--user]=USER [--ports]=PORTS [--address]=IPS [--certificate]=FILE [--key]=FILE [--encryption-key]=FILE [--acme]=CA [--acme-ca-file]=FILE [--data-dir]=DIRECTORY [--replication]=DCS [--profile]=PROFILE [--password-file]=FILE [--token-file]=FILE [--master]=NAME [--ca]=FILE [--timeout]=SECONDS [--delay]=SECONDS [--protocols]=LIST [--scope]=SCOPES [--days]=DAYS [--subject]=TEXT [--reason]=TEXT [--from]=VALUE [--until]=DATE [--recipient]=ADDRESS [--state]=STATE [--limit]=NUMBER [--after]=ID [--actor]=NAME [--operation]=NAME [--since]=DATE [--message-id]=TEXT [--text]=TEXT [--export]=DIRECTORY [--selector]=NAME [--algorithm]=NAME [--script]=FILE [--sieve-port]=PORT [--display-name]=NAME [--role]=ROLE [--networks]=LIST [--for]=DURATION [--oidc-subject]=SUB [--forward]=ADDRESS [--origin]=NAME [--client]=IP [--isolation]=WORD [--user-limit]=NUMBER [--total-bytes]=SIZE [--total-messages]=NUMBER [--into]=USER )
+    local -A takes_value=( [--config]=FILE [-c]=FILE [--set]=KEY=VALUE [-s]=KEY=VALUE [--type]=TYPE [-t]=TYPE [--mailbox]=NAME [-m]=NAME [--sender]=SENDER [-f]=SENDER [--messages]=NUMBER [--bytes]=SIZE [--format]=FORMAT [--uidl-format]=TEXT [--map]=FILE [--scheme]=NAME [--rate]=ROWS [--wait]=SECONDS [--age]=TIME [--generation]=NAME [--to]=TARGET [--keep]=NUMBER [--at]=TIME [--hostname]=NAME [--domain]=DOMAIN [--user]=USER [--ports]=PORTS [--address]=IPS [--certificate]=FILE [--key]=FILE [--encryption-key]=FILE [--acme]=CA [--acme-ca-file]=FILE [--data-dir]=DIRECTORY [--replication]=DCS [--profile]=PROFILE [--password-file]=FILE [--token-file]=FILE [--master]=NAME [--ca]=FILE [--timeout]=SECONDS [--delay]=SECONDS [--protocols]=LIST [--scope]=SCOPES [--days]=DAYS [--subject]=TEXT [--reason]=TEXT [--from]=VALUE [--until]=DATE [--recipient]=ADDRESS [--state]=STATE [--limit]=NUMBER [--after]=ID [--actor]=NAME [--operation]=NAME [--since]=DATE [--message-id]=TEXT [--text]=TEXT [--export]=DIRECTORY [--selector]=NAME [--algorithm]=NAME [--script]=FILE [--sieve-port]=PORT [--display-name]=NAME [--role]=ROLE [--networks]=LIST [--for]=DURATION [--oidc-subject]=SUB [--forward]=ADDRESS [--origin]=NAME [--client]=IP [--isolation]=WORD [--user-limit]=NUMBER [--total-bytes]=SIZE [--total-messages]=NUMBER [--into]=USER [--customer]=NAME )
     local current=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]}
     COMPREPLY=()
 
