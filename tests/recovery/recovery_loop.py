@@ -347,7 +347,7 @@ class Run:
 
     def finish_backup(self):
         operator = self.operator
-        if not self.is_done or self.seed.event in ("flipped_bit", "clock_jump"):
+        if not self.is_done or self.seed.event in ("flipped_bit", "clock_jump") or not operator.primary.generations():
             self.do_backup()
         operator.serve()
         operator.work.use_mail()
