@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "db/db-private.h"
 #include "db/encryption.h"
 #include "db/restored.h"
 #include "db/test_store.h"
@@ -43,6 +44,8 @@ static int set_up(void **state)
 {
     (void)state;
     ph_test_store_encrypt(&store);
+    /* Values are bound only once 0.2.0 is locked out, and the tests' keyspace is not finalized. */
+    atomic_store(&store.db->oldest_release, PH_RELEASE_AFTER_0_2);
     id = ph_uuid_gen_next(&store.ids);
     return 0;
 }
