@@ -8,9 +8,8 @@ static struct ph_bytes state_name(struct ph_bytes domain, struct ph_arena *arena
     return ph_bytes_str(ph_arena_printf(arena, "@%s", ph_arena_strdup(arena, domain)));
 }
 
-uint64_t ph_domain_tenure_start_us(struct ph_accounts *accounts, struct ph_bytes domain)
+static uint64_t start_of(struct ph_account_states *states, struct ph_bytes domain)
 {
-    struct ph_account_states *states = ph_accounts_states(accounts);
     if (!ph_account_state_is_used(states, PH_ACCOUNT_REMOVED)) {
         return 0;
     }
@@ -23,6 +22,11 @@ uint64_t ph_domain_tenure_start_us(struct ph_accounts *accounts, struct ph_bytes
         ph_bytes_to_u64(value, &start_us);
     ph_arena_fini(&arena);
     return is_known ? start_us : 0;
+}
+
+uint64_t ph_domain_tenure_start_us(struct ph_accounts *accounts, struct ph_bytes domain)
+{
+    return start_of(ph_accounts_states(accounts), domain);
 }
 
 struct ph_bytes ph_domain_tenure_key(struct ph_accounts *accounts, struct ph_bytes domain,
@@ -50,4 +54,87 @@ int ph_domain_tenure_note_addition(struct ph_accounts *accounts, struct ph_bytes
     return ph_domain_tenure_start_us(accounts, domain) == 0
                ? PH_OK
                : ph_domain_tenure_note_removal(accounts, domain, err);
+}
+
+/* ---- Renames ---- */
+
+struct renames {
+    struct ph_arena *arena;
+    struct ph_domain_rename *first;
+};
+
+static void insert_rename(struct ph_bytes name, struct ph_bytes value, void *ctx)
+{
+    struct renames *renames = ctx;
+    struct ph_domain_rename rename = {0};
+    const size_t tab = ph_bytes_find(name, '\t');
+    struct ph_bytes times = ph_bytes_from(name, tab + 1);
+    if (!ph_bytes_starts(name, PH_BYTES("@")) ||
+        !ph_bytes_to_u64(ph_bytes_next_word(&times), &rename.at_us) ||
+        !ph_bytes_to_u64(ph_bytes_next_word(&times), &rename.tenure_start_us)) {
+        return;
+    }
+    struct ph_domain_rename **link = &renames->first;
+    while (*link != NULL && (*link)->at_us < rename.at_us) {
+        link = &(*link)->next;
+    }
+    rename.from = ph_arena_bytes(renames->arena, ph_bytes_from(ph_bytes_first(name, tab), 1));
+    rename.to = ph_arena_bytes(renames->arena, ph_bytes_from(value, 1));
+    rename.next = *link;
+    *link = ph_arena_copy(renames->arena, &rename, sizeof rename);
+}
+
+/* Lists those of the old name SUBJECT, or all if it is empty. */
+static const struct ph_domain_rename *list_renames(struct ph_account_states *states, struct ph_bytes subject,
+                                                   struct ph_arena *arena)
+{
+    struct renames renames = {arena, NULL};
+    ph_account_state_each(states, PH_ACCOUNT_RENAMED, subject, insert_rename, &renames);
+    return renames.first;
+}
+
+const struct ph_domain_rename *ph_domain_renames(struct ph_account_states *states, struct ph_arena *arena)
+{
+    return list_renames(states, PH_BYTES(""), arena);
+}
+
+const struct ph_domain_rename *ph_domain_last_rename(struct ph_account_states *states, struct ph_bytes domain,
+                                                     struct ph_arena *arena)
+{
+    const struct ph_domain_rename *last = NULL;
+    for (const struct ph_domain_rename *one = ph_domain_renames(states, arena); one != NULL;
+         one = one->next) {
+        last = ph_bytes_eq(one->from, domain) || ph_bytes_eq(one->to, domain) ? one : last;
+    }
+    return last != NULL && last->at_us >= start_of(states, domain) ? last : NULL;
+}
+
+struct ph_bytes ph_domain_follow(struct ph_account_states *states, struct ph_bytes domain, uint64_t at_us,
+                                 struct ph_arena *arena)
+{
+    const struct ph_domain_rename *one = list_renames(states, state_name(domain, arena), arena);
+    while (one != NULL) {
+        if (one->at_us > at_us && one->tenure_start_us <= at_us) {
+            domain = one->to;
+            at_us = one->at_us;
+            one = list_renames(states, state_name(domain, arena), arena);
+        } else {
+            one = one->next;
+        }
+    }
+    return start_of(states, domain) > at_us ? PH_BYTES("") : domain;
+}
+
+int ph_domain_note_rename(struct ph_account_states *states, const struct ph_domain_rename *rename,
+                          struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const char *name =
+        ph_arena_printf(&arena, "@%s\t%llu %llu", ph_arena_strdup(&arena, rename->from),
+                        (unsigned long long)rename->at_us, (unsigned long long)rename->tenure_start_us);
+    const int result = ph_account_state_set(states, PH_ACCOUNT_RENAMED, ph_bytes_str(name),
+                                            state_name(rename->to, &arena), err);
+    ph_arena_fini(&arena);
+    return result;
 }

@@ -3,12 +3,14 @@
  * A domain that was removed and added again may belong to another customer. Its tenure is the time since then, and a caller with
  * limited domains sees no record from before it. The start is the permanent state PH_ACCOUNT_REMOVED of "@domain".
  *
+ * Each finished `domain rename` is the permanent state PH_ACCOUNT_RENAMED of "@old\tTIME TENURE_START", with the value "@new".
+ *
  * Domains are canonical. Threads: any. Only the functions that take ERR block.
  */
 #ifndef PH_AUTH_DOMAIN_TENURE_H
 #define PH_AUTH_DOMAIN_TENURE_H
 
-#include "account/accounts.h"
+#include "account/account_state.h"
 
 /* Returns the Unix time at which DOMAIN was last removed or added again, or 0 if it was never removed. */
 uint64_t ph_domain_tenure_start_us(struct ph_accounts *accounts, struct ph_bytes domain);
@@ -21,5 +23,24 @@ int ph_domain_tenure_note_removal(struct ph_accounts *accounts, struct ph_bytes 
 /* Writes nothing unless DOMAIN was removed earlier. */
 int ph_domain_tenure_note_addition(struct ph_accounts *accounts, struct ph_bytes domain,
                                    struct ph_error *err) PH_MUST_USE;
+
+struct ph_domain_rename {
+    struct ph_bytes from;
+    struct ph_bytes to;
+    uint64_t at_us;           /* when it finished */
+    uint64_t tenure_start_us; /* of FROM, at that time */
+    struct ph_domain_rename *next;
+};
+
+/* Lists the finished renames of all domains in ARENA, oldest first. */
+const struct ph_domain_rename *ph_domain_renames(struct ph_account_states *states, struct ph_arena *arena);
+/* Returns the last rename from or to DOMAIN in its present tenure, or NULL. */
+const struct ph_domain_rename *ph_domain_last_rename(struct ph_account_states *states, struct ph_bytes domain,
+                                                     struct ph_arena *arena);
+/* Returns the domain that now has the addresses which DOMAIN had at AT_US. It is empty if that domain has been removed since. */
+struct ph_bytes ph_domain_follow(struct ph_account_states *states, struct ph_bytes domain, uint64_t at_us,
+                                 struct ph_arena *arena);
+int ph_domain_note_rename(struct ph_account_states *states, const struct ph_domain_rename *rename,
+                          struct ph_error *err) PH_MUST_USE;
 
 #endif

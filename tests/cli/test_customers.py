@@ -125,7 +125,11 @@ def test_a_domain_moves_whole_and_back(site):
     assert fields(site, "poster", "group", "who") == [(f"team@{OLD}", OLD)]
     assert {target for address, target in fields(site, "alias", "address", "target") if NEW in address} == {
         f"{name}@{OLD}" for name in ("ann", "team", "archive", "info", "")}
+    [(hold,), _] = fields(site, "hold", "id")
+    assert "legal hold" in site.refusal("domain", "remove", NEW)
+    site.run("hold", "remove", NEW, hold)
     site.run("domain", "remove", NEW)
+    assert fields(site, "hold", "name") == [(OLD,)]
     assert site.receive(f"ann@{OLD}", "back") == 250 and fields(site, "token", "domains") == [(OLD,)]
 
 

@@ -68,7 +68,7 @@ def check_moved(site, hold):
     assert fields(site, "sender", "pattern", "scope") == [("spam.example", NEW), ("spam.example", OLD)]
     assert fields(site, "retention", "name", "days") == [(NEW, "3650"), (OLD, "3650")]
     assert fields(site, "quota", "name", "messages") == [(NEW, 50), (OLD, 50)]
-    assert fields(site, "hold", "name", "id") == [(NEW, hold)]
+    assert fields(site, "hold", "name", "id") == [(NEW, hold), (OLD, hold)]
     assert fields(site, "admin", "user", "domains") == [(ann, f"{NEW},{OLD}")]
     assert fields(site, "token", "domains") == [(f"{NEW} {OLD}",)]
     assert site.json("domain", "show", NEW).items() >= {"users": 1, "user_limit": 1, "customer_domains": [NEW, OLD]}.items()

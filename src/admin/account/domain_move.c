@@ -165,10 +165,9 @@ static bool stays(const struct ph_domain_move *move, const struct ph_record_kind
                   const struct ph_rule *state)
 {
     const enum ph_account_state id = (enum ph_account_state)kind->id;
-    return id != PH_RULE_HOLD &&
-           (ph_bytes_eq(ph_rule_owner(id, state), term_of(move->from, move->job.arena)) ||
-            (kind->is_rule &&
-             (ph_rule_type_of(id)->fields[PH_RULE_SUBJECT].events & PH_ACCOUNT_RENAME_FIRST) != 0));
+    return ph_bytes_eq(ph_rule_owner(id, state), term_of(move->from, move->job.arena)) ||
+           (kind->is_rule &&
+            (ph_rule_type_of(id)->fields[PH_RULE_SUBJECT].events & PH_ACCOUNT_RENAME_FIRST) != 0);
 }
 
 /* A value, such as a journal's address, changes only in the last pass, when the new address exists. */
@@ -298,7 +297,16 @@ int ph_domain_move_prepare(const struct ph_domain_move *move)
     return await_servers(move, result == PH_OK ? copy_quota(move) : result);
 }
 
-int ph_domain_move_finish(const struct ph_domain_move *move)
+static int note_rename(const struct ph_domain_move *move, const struct ph_domain_rename *original)
+{
+    const struct ph_admin *admin = move->job.admin;
+    const struct ph_domain_rename rename = {move->from, move->to, ph_real_us(admin->clock),
+                                            ph_domain_tenure_start_us(admin->accounts, move->from), NULL};
+    return ph_domain_note_rename(ph_accounts_states(admin->accounts), original != NULL ? original : &rename,
+                                 move->job.err);
+}
+
+int ph_domain_move_finish(const struct ph_domain_move *move, const struct ph_domain_rename *original)
 {
     const struct ph_rule_job *job = &move->job;
     int result = ph_domain_copy_mappings(job->admin->accounts, move->from, move->to, job->err);
@@ -308,5 +316,6 @@ int ph_domain_move_finish(const struct ph_domain_move *move)
                              : result;
     result = await_servers(move, result == PH_OK ? move_hold_origins(move) : result);
     result = result == PH_OK ? move_states(move, true) : result;
+    result = result == PH_OK ? note_rename(move, original) : result;
     return result == PH_OK ? ph_domain_move_forget(job->admin->accounts, move->from, job->err) : result;
 }

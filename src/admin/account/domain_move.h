@@ -8,6 +8,7 @@
 #ifndef PH_ADMIN_ACCOUNT_DOMAIN_MOVE_H
 #define PH_ADMIN_ACCOUNT_DOMAIN_MOVE_H
 
+#include "account/domain_tenure.h"
 #include "admin/account/rule_types.h"
 
 struct ph_domain_move {
@@ -30,7 +31,9 @@ int ph_domain_move_forget(struct ph_accounts *accounts, struct ph_bytes domain,
 int ph_domain_move_begin(const struct ph_domain_move *move) PH_MUST_USE;
 /* Before the users move: gives TO the rules, holds and quota of FROM, and waits until every server has them. */
 int ph_domain_move_prepare(const struct ph_domain_move *move) PH_MUST_USE;
-/* After the users have moved: moves the other addresses and their rights, and ends the rules that name the old ones. */
-int ph_domain_move_finish(const struct ph_domain_move *move) PH_MUST_USE;
+/* After the users have moved: moves the other addresses and their rights, and ends the rules that name the old ones.
+ * It records the rename. A restore that repeats one passes the ORIGINAL record; otherwise that is NULL. */
+int ph_domain_move_finish(const struct ph_domain_move *move,
+                          const struct ph_domain_rename *original) PH_MUST_USE;
 
 #endif

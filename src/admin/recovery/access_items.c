@@ -5,11 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "account/domain_tenure.h"
 #include "account/holds.h"
 #include "account/identity.h"
 #include "account/records.h"
 #include "account/subject.h"
 #include "admin/account/account_data.h"
+#include "admin/account/domain_move.h"
 #include "admin/account/rule_types.h"
 #include "admin/account/user_record.h"
 #include "admin/recovery/person.h"
@@ -242,11 +244,26 @@ static int add_domain(struct ph_bytes domain, void *ctx)
 {
     struct reading *r = ctx;
     (void)add(r, PH_RECORD_DOMAINS, ph_arena_printf(r->arena, "@%s", text_of(r, domain)), text_of(r, domain));
+    const struct ph_bytes to = ph_domain_moving_to(r->admin->accounts, domain, r->arena);
+    if (to.len > 0) {
+        add(r, PH_DOMAIN_MOVING_TO, text_of(r, domain), text_of(r, domain))->value = to;
+    }
     return PH_OK;
 }
 
+/* The id of a finished rename sorts by its time. Its places are that time and the start of the tenure. */
 static int list_domains(struct reading *r)
 {
+    for (const struct ph_domain_rename *one = ph_domain_renames(r->states, r->arena); one != NULL;
+         one = one->next) {
+        const char *time = ph_arena_printf(r->arena, "%020llu", (unsigned long long)one->at_us);
+        const char *from = text_of(r, one->from);
+        struct ph_access_item *item =
+            add(r, PH_ACCOUNT_RENAMED, ph_arena_printf(r->arena, "%s %s", time, from), from);
+        item->value = one->to;
+        item->place[0] = time;
+        item->place[1] = ph_arena_printf(r->arena, "%llu", (unsigned long long)one->tenure_start_us);
+    }
     return ph_domain_list(r->admin->accounts, add_domain, r, r->err);
 }
 

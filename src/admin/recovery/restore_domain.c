@@ -5,15 +5,52 @@
  */
 #include "account/address.h"
 #include "account/domain_settings.h"
+#include "account/domain_tenure.h"
 #include "admin/recovery/restore-private.h"
 #include "base/json.h"
 #include "mailauth/keys.h"
 #include "store/account/quota_limit.h"
 
+/* Explains what to do if the domain has been renamed since the backup. Only accounts are followed to the new name. */
+static int check_rename(struct ph_restore *r, bool is_in_backup)
+{
+    struct ph_accounts *accounts = r->backup->accounts;
+    json_t *answer = NULL;
+    int result = r->live->ask(r->live->ctx, "user locate", json_pack("{s:s}", "domain", r->domain), NULL,
+                              NULL, &answer, r->err);
+    const char *from = ph_json_text_or_empty(answer, "renamed_from");
+    const char *to = ph_json_text_or_empty(answer, "renamed_to");
+    const struct ph_domain_rename *known =
+        ph_domain_last_rename(ph_accounts_states(accounts), ph_bytes_str(from), &r->arena);
+    const bool is_newer = result == PH_OK && from[0] != '\0' &&
+                          (known == NULL || !ph_bytes_eq(known->to, ph_bytes_str(to))) &&
+                          ph_domain_check(accounts, ph_bytes_str(from), NULL) == PH_OK;
+    if (is_newer && is_in_backup && strcmp(from, r->domain) == 0) {
+        ph_restore_warn(
+            r, r->domain,
+            ph_arena_printf(
+                &r->arena,
+                "the domain was renamed to %s, which gets its users and their mail, but no aliases, groups or "
+                "domain rules: add those that are missing by hand, or run `posthouse domain rename %s %s`, "
+                "restore again, and repeat the rename",
+                to, to, from));
+    } else if (is_newer && !is_in_backup) {
+        result = ph_fail(r->err, PH_ENOTFOUND,
+                         "generation %s is older than the domain's rename: use --domain %.120s",
+                         r->options->generation, from);
+    }
+    json_decref(answer);
+    return result;
+}
+
 static int restore_name(struct ph_restore *r)
 {
     json_t *domains = NULL;
     int result = ph_domain_check(r->backup->accounts, ph_bytes_str(r->domain), r->err);
+    const int checked = result == PH_OK || result == PH_ENOTFOUND ? check_rename(r, result == PH_OK) : PH_OK;
+    if (checked != PH_OK) {
+        return checked;
+    }
     if (result == PH_ENOTFOUND) {
         return ph_fail(r->err, result, "generation %s has no domain %.120s; choose another with --at",
                        r->options->generation, r->domain);

@@ -5,8 +5,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "account/address.h"
+#include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/identity.h"
+#include "admin/account/domain_move.h"
 #include "admin/account/user_rename.h"
 #include "admin/recovery/recovery-private.h"
 #include "base/mem.h"
@@ -36,6 +39,8 @@ struct ph_revocations {
     PH_ARRAY(struct replaced) stores;
     bool is_merged;
     struct ph_access_items latest; /* what the stores say together */
+    PH_ARRAY(const struct ph_access_item *)
+    renames; /* of the backup's domains, among the latest items; oldest first */
     struct ph_arena arena;
 };
 
@@ -140,6 +145,7 @@ void ph_revocations_free(struct ph_revocations **revocations)
     ph_array_fini(&r->stores);
     ph_array_fini(&r->items.list);
     ph_array_fini(&r->latest.list);
+    ph_array_fini(&r->renames);
     ph_arena_fini(&r->arena);
     free(r);
 }
@@ -221,6 +227,42 @@ static void apply_changes(struct ph_revocations *r, const struct replaced *store
     ph_buf_wipe(&scratch);
 }
 
+static struct ph_domain_rename rename_of(const struct ph_access_item *item)
+{
+    struct ph_domain_rename rename = {.from = ph_bytes_str(item->name), .to = item->value};
+    if (item->kind->id == PH_ACCOUNT_RENAMED) {
+        rename.at_us = strtoull(item->place[0], NULL, 10);
+        rename.tenure_start_us = strtoull(item->place[1], NULL, 10);
+    }
+    return rename;
+}
+
+/* A domain that was removed and added again before its rename is not the one in the backup. */
+static bool renames_backup_domain(struct ph_revocations *r, const struct ph_access_item *item)
+{
+    const struct ph_domain_rename rename = rename_of(item);
+    for (size_t i = 0; i < r->renames.count; i++) {
+        const struct ph_domain_rename earlier = rename_of(r->renames.items[i]);
+        if (ph_bytes_eq(earlier.to, rename.from) && rename.tenure_start_us <= earlier.at_us) {
+            return true;
+        }
+    }
+    const char *id =
+        ph_access_id(&r->arena, PH_RECORD_DOMAINS, ph_arena_printf(&r->arena, "@%s", item->name));
+    return ph_access_items_find(&r->items, id) != NULL && rename.tenure_start_us <= r->backup_us;
+}
+
+static void find_renames(struct ph_revocations *r, int kind)
+{
+    for (size_t i = 0; i < r->latest.list.count; i++) {
+        const struct ph_access_item *item = &r->latest.list.items[i];
+        if (item->kind->id == kind && ph_access_items_find(&r->items, item->id) == NULL &&
+            renames_backup_domain(r, item)) {
+            ph_array_push(&r->renames, item);
+        }
+    }
+}
+
 static void merge(struct ph_revocations *r)
 {
     if (r->is_merged) {
@@ -235,6 +277,8 @@ static void merge(struct ph_revocations *r)
     while (count > 0) {
         apply_changes(r, &r->stores.items[--count]);
     }
+    find_renames(r, PH_ACCOUNT_RENAMED);
+    find_renames(r, PH_DOMAIN_MOVING_TO);
     r->is_merged = true;
 }
 
@@ -377,9 +421,23 @@ void ph_revocations_compare(const struct ph_access_items *own, const struct ph_a
     ph_array_fini(&c.differences);
 }
 
+static void describe_renames(struct ph_revocations *r, json_t *found)
+{
+    for (size_t i = 0; i < r->renames.count; i++) {
+        const struct ph_access_item *item = r->renames.items[i];
+        const char *text = ph_arena_printf(&r->arena, "%srenamed to %s",
+                                           item->kind->id == PH_ACCOUNT_RENAMED ? "" : "partly ",
+                                           ph_arena_strdup(&r->arena, item->value));
+        json_object_set_new_nocheck(found, item->id,
+                                    json_pack("{s:s, s:o, s:o, s:b}", "kind", "domain", "name",
+                                              text_of(item->name), "text", text_of(text), "kept", false));
+    }
+}
+
 void ph_revocations_list(struct ph_revocations *r, json_t *found)
 {
     merge(r);
+    describe_renames(r, found);
     ph_revocations_compare(&r->items, &r->latest, NULL, NULL, &r->arena, found);
 }
 
@@ -454,6 +512,77 @@ static int complete_renames(const struct comparison *c, const struct ph_access_j
     return result;
 }
 
+/* ---- Domains ---- */
+
+/* Gives the new domain its latest customer, and the old one too if it still has that customer. */
+static int set_customer(const struct comparison *c, const struct ph_domain_move *move)
+{
+    const struct ph_rule_job *job = &move->job;
+    const char *to = ph_arena_printf(c->arena, "@%s", ph_arena_strdup(c->arena, move->to));
+    for (size_t i = 0; i < c->latest->list.count; i++) {
+        const struct ph_access_item *item = &c->latest->list.items[i];
+        if (item->kind->id == PH_DOMAIN_CUSTOMER && item->place[1] != NULL &&
+            strcmp(item->place[0], to) == 0) {
+            const struct ph_bytes name = ph_bytes_from(ph_bytes_str(item->place[1]), 1);
+            const char *old =
+                ph_arena_printf(c->arena, "@%s\t%s", ph_arena_strdup(c->arena, move->from), item->place[1]);
+            const int result = ph_customer_set(job->admin->accounts, move->to, name, job->err);
+            return result == PH_OK && has(c, c->latest, PH_DOMAIN_CUSTOMER, old)
+                       ? ph_customer_set(job->admin->accounts, move->from, name, job->err)
+                       : result;
+        }
+    }
+    return PH_OK;
+}
+
+static int note_user(struct ph_bytes user, void *ctx)
+{
+    note_rename(user, PH_BYTES(""), ctx);
+    return PH_OK;
+}
+
+/* A user who cannot move yet, for example because the new name is taken, is left to the comparison. */
+static int move_users(const struct ph_domain_move *move)
+{
+    const struct ph_rule_job *job = &move->job;
+    struct renames users = {job->arena};
+    int result = ph_user_list(job->admin->accounts, move->from, note_user, &users, job->err);
+    for (size_t i = 0; result == PH_OK && i < users.list.count; i++) {
+        const struct ph_bytes user = users.list.items[i].source;
+        const struct ph_bytes to =
+            ph_address_join(ph_bytes_first(user, user.len - move->from.len - 1), move->to, job->arena);
+        result = ph_user_rename(job->admin, user, to, true, job->err);
+        result = ph_error_is_trouble(result) ? result : PH_OK;
+    }
+    ph_array_fini(&users.list);
+    return result;
+}
+
+/* An unfinished rename stays unfinished, so that `domain rename` can complete it. The comparison moves the users who had moved. */
+static int rename_domain(const struct comparison *c, const struct ph_access_job *job,
+                         const struct ph_access_item *item)
+{
+    struct ph_accounts *accounts = job->admin->accounts;
+    const struct ph_domain_rename rename = rename_of(item);
+    const struct ph_domain_move move = {{job->admin, job->arena, job->err}, rename.from, rename.to};
+    for (const struct ph_domain_rename *done = ph_domain_renames(ph_accounts_states(accounts), job->arena);
+         done != NULL; done = done->next) {
+        if (done->at_us == rename.at_us && ph_bytes_eq(done->from, rename.from)) {
+            return ph_domain_move_forget(accounts, rename.from, job->err);
+        }
+    }
+    int result = ph_domain_check(accounts, rename.to, job->err);
+    result = result == PH_ENOTFOUND ? ph_domain_add(accounts, rename.to, job->err) : result;
+    result = result == PH_OK ? set_customer(c, &move) : result;
+    result = result == PH_OK ? ph_domain_move_begin(&move) : result;
+    result = result == PH_OK ? ph_domain_move_prepare(&move) : result;
+    if (result != PH_OK || item->kind->id == PH_DOMAIN_MOVING_TO) {
+        return result;
+    }
+    result = move_users(&move);
+    return result == PH_OK ? ph_domain_move_finish(&move, &rename) : result;
+}
+
 /* ---- Keeping ---- */
 
 static int settle(const struct comparison *c, const struct ph_access_job *job, const struct difference *d,
@@ -506,6 +635,26 @@ static int run_round(struct ph_revocations *r, const struct ph_access_job *job, 
     }
     ph_array_fini(&c.differences);
     ph_array_fini(&own.list);
+    return result;
+}
+
+int ph_revocations_rename_domains(struct ph_revocations *r, const struct ph_admin *restored, json_t *found,
+                                  struct ph_error *err)
+{
+    merge(r);
+    if (r->renames.count == 0) {
+        return PH_OK;
+    }
+    const struct ph_access_job job = {restored, &r->arena, err};
+    const struct comparison c = {NULL, &r->latest, .arena = &r->arena};
+    size_t left = 0;
+    int result = complete_renames(&c, &job);
+    for (size_t i = 0; result == PH_OK && i < r->renames.count; i++) {
+        result = rename_domain(&c, &job, r->renames.items[i]);
+    }
+    json_object_clear(found);
+    result = result == PH_OK ? run_round(r, &job, false, found, &left) : result;
+    describe_renames(r, found);
     return result;
 }
 

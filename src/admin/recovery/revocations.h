@@ -42,6 +42,10 @@ void ph_revocations_compare(const struct ph_access_items *own, const struct ph_a
                             ph_revocation_filter *filter, void *ctx, struct ph_arena *arena, json_t *found);
 /* Adds the access that the backup gives back to FOUND. */
 void ph_revocations_list(struct ph_revocations *revocations, json_t *found);
+/* Repeats in RESTORED the renames of domains since the backup, so that what they moved does not count as revoked. If there are any,
+ * it then lists FOUND again. Call it before ph_revocations_keep. It can be repeated after an interruption. */
+int ph_revocations_rename_domains(struct ph_revocations *revocations, const struct ph_admin *restored,
+                                  json_t *found, struct ph_error *err) PH_MUST_USE;
 /* Applies the revocations to RESTORED, compares again, and sets "kept" in FOUND by the result. One that the store refuses gets the
  * member "error". It deletes no mail, and can be repeated after an interruption. */
 int ph_revocations_keep(struct ph_revocations *revocations, const struct ph_admin *restored, json_t *found,

@@ -2,6 +2,9 @@
 #include "delivery/expand/former_holders.h"
 
 #include "account/address.h"
+#include "account/customers.h"
+#include "account/domain_settings.h"
+#include "account/domain_tenure.h"
 #include "account/identity.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/outcome.h"
@@ -29,31 +32,71 @@ static bool find_reused_name(struct ph_delivery *delivery, struct ph_bytes addre
 
 /* ---- Scripts ---- */
 
+/* Follows a group or an alias, which has no identity, if its DOMAIN has been removed since AT_US. A domain that has not been added
+ * again may have moved to another host. */
+static int follow_domain(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes domain,
+                         uint64_t at_us, struct ph_bytes *address)
+{
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
+    struct ph_arena *arena = &delivery->arena;
+    const struct ph_bytes present = ph_domain_follow(ph_accounts_states(accounts), domain, at_us, arena);
+    if (present.len > 0) {
+        *address = ph_address_join(ph_bytes_first(*address, address->len - ph_domain_of(*address).len - 1),
+                                   present, arena);
+        return PH_OK;
+    }
+    if (ph_domains_have_same_customer(accounts, domain, ph_domain_of(user))) {
+        return PH_OK;
+    }
+    const int result = ph_domain_check(accounts, domain, &delivery->error);
+    if (result != PH_OK) {
+        return result == PH_ENOTFOUND ? PH_OK : result;
+    }
+    return ph_fail(
+        &delivery->error, PH_EDENIED,
+        "%.100s: the domain was removed and added again; save the script again to confirm the address",
+        ph_arena_strdup(arena, *address));
+}
+
 static int follow(struct ph_delivery *delivery, struct ph_bytes user, const struct ph_sieve_action *action,
                   struct ph_bytes *address)
 {
     static const struct ph_access server = {.is_administrator = true};
     struct ph_script_list list;
-    struct ph_bytes name;
-    if (action->is_trusted || !find_reused_name(delivery, *address, &name)) {
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
+    struct ph_bytes name = {0};
+    struct ph_bytes domain = {0};
+    const bool is_reused = find_reused_name(delivery, *address, &name);
+    const uint64_t tenure_start_us =
+        ph_domain_canonical(ph_domain_of(*address), &delivery->arena, &domain, NULL) == PH_OK
+            ? ph_domain_tenure_start_us(accounts, domain)
+            : 0;
+    if (action->is_trusted || (!is_reused && tenure_start_us == 0)) {
         return PH_OK;
     }
-    const int result = ph_scripts_list(delivery->shared->options.mailboxes, &server, user, &delivery->arena,
-                                       &list, &delivery->error);
+    int result = ph_scripts_list(delivery->shared->options.mailboxes, &server, user, &delivery->arena, &list,
+                                 &delivery->error);
     /* A global script that the user's script includes is not in the list. */
     const struct ph_script_info *script = ph_script_list_find(&list, ph_bytes_str(action->script_name));
     struct ph_bytes present = *address;
     if (result != PH_OK || script == NULL) {
         return result;
     }
-    if (ph_delivery_follow_address(delivery, script->stored_us, &present) != PH_OK) {
+    if (is_reused && ph_delivery_follow_address(delivery, script->stored_us, &present) != PH_OK) {
         return ph_fail(
             &delivery->error, PH_EDENIED,
             "%.100s: the user who had this address was removed; save the script again to confirm the address",
             ph_arena_strdup(&delivery->arena, *address));
     }
+    const bool is_account =
+        is_reused &&
+        (!ph_bytes_eq(present, *address) ||
+         !ph_identity_at(ph_accounts_states(accounts), name, script->stored_us, &delivery->arena).is_vacant);
+    if (!is_account && tenure_start_us > script->stored_us) {
+        result = follow_domain(delivery, user, domain, script->stored_us, &present);
+    }
     *address = ph_bytes_str(ph_arena_strdup(&delivery->arena, present));
-    return PH_OK;
+    return result;
 }
 
 int ph_former_follow_action(struct ph_delivery *delivery, struct ph_bytes user,

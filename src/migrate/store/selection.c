@@ -8,6 +8,7 @@
  * Each request names the keys that it needs, so that the cost does not depend on the size of the site.
  */
 #include "account/address.h"
+#include "account/domain_tenure.h"
 #include "account/identity.h"
 #include "account/record_rows.h"
 #include "delivery/policy/rules.h"
@@ -125,6 +126,30 @@ static int choose_domains(struct resolving *r, const struct ph_migration_selecti
         }
     }
     return result == PH_OK ? read_chosen(r, "user", PH_KEY_USER, &r->members) : result;
+}
+
+/* A copy of only the old name of a renamed domain would have none of its users, and could replace one that has them. */
+static int check_not_renamed(struct resolving *r, const char *text)
+{
+    struct ph_arena *arena = &r->s->arena;
+    struct ph_bytes domain = {0};
+    struct ph_bytes to = {0};
+    const int result = ph_domain_canonical(ph_bytes_str(text), arena, &domain, r->m->err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (!ph_account_state_get(r->states, PH_DOMAIN_MOVING_TO, ph_address_join(PH_BYTES(""), domain, arena),
+                              arena, &to)) {
+        const struct ph_domain_rename *last = ph_domain_last_rename(r->states, domain, arena);
+        const bool has_left = last != NULL && ph_bytes_eq(last->from, domain);
+        to = has_left ? ph_domain_follow(r->states, last->to, last->at_us, arena) : PH_BYTES("");
+    }
+    return to.len == 0 || ph_selection_has(r->s, PH_SELECTED_DOMAIN, to)
+               ? PH_OK
+               : ph_fail(
+                     r->m->err, PH_ECONFLICT,
+                     "%.60s was renamed to %.60s: choose the new domain, or both, and back up into another directory",
+                     ph_arena_strdup(arena, domain), ph_arena_strdup(arena, to));
 }
 
 /* Returns the key of the account that had NAME in the first pass that chose it. */
@@ -265,6 +290,9 @@ static int resolve(struct ph_migration *m, const struct ph_flat_rows *mailboxes)
                           .states = ph_account_states_new(NULL, m->target->clock)};
     int result = chosen->domain_count > 0 ? choose_domains(&r, chosen) : PH_OK;
     result = result == PH_OK ? read_states(&r) : result;
+    for (size_t i = 0; result == PH_OK && i < chosen->domain_count; i++) {
+        result = check_not_renamed(&r, chosen->domains[i]);
+    }
     for (size_t i = 0; result == PH_OK && i < chosen->user_count; i++) {
         result = choose_user(&r, chosen->users[i], i);
     }

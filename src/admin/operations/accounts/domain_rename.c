@@ -246,7 +246,7 @@ static int rename_domain(struct renaming *r, struct ph_bytes customer)
     result = result == PH_OK ? ph_op_customer_join(op, r->move.to, customer) : result;
     result = result == PH_OK ? ph_domain_move_prepare(&r->move) : result;
     result = result == PH_OK ? rename_users(r) : result;
-    result = result == PH_OK ? ph_domain_move_finish(&r->move) : result;
+    result = result == PH_OK ? ph_domain_move_finish(&r->move, NULL) : result;
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;
         return ph_fail(op->err, result, "repeat `domain rename` to complete it: %.200s", cause.text);

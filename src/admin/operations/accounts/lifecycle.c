@@ -149,12 +149,19 @@ static int locate_tenure(struct ph_operation *op)
     if (result == PH_OK) {
         json_object_set_new(op->result, "tenure_start",
                             json_integer((json_int_t)ph_domain_tenure_start_us(op->admin->accounts, domain)));
+        const struct ph_domain_rename *last =
+            ph_domain_last_rename(ph_accounts_states(op->admin->accounts), domain, &op->arena);
+        if (last != NULL) {
+            json_object_update_new(op->result,
+                                   json_pack("{s:o, s:o}", "renamed_from", ph_op_string(last->from),
+                                             "renamed_to", ph_op_string(last->to)));
+        }
     }
     return result;
 }
 
 /* For `restore --user`: "key" gives the "user" who has it, and "user" gives the "key" of its present or last holder.
- * "entry" is the id of that user's directory entry. "domain" gives only its "tenure_start". */
+ * "entry" is the id of that user's directory entry. "domain" gives only its "tenure_start", and both names of its last rename. */
 int ph_op_user_locate(struct ph_operation *op)
 {
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);

@@ -2,6 +2,8 @@
 /* Selects messages of the outbound queue, one page at a time. */
 #include "admin/operations/queue/queue-private.h"
 
+#include "account/domain_settings.h"
+#include "account/domain_tenure.h"
 #include "admin/operations/permission.h"
 #include "delivery/expand/queued_names.h"
 
@@ -173,12 +175,32 @@ static bool has_recipient(const struct ph_op_queue_filter *filter, const struct 
     return filter->recipient.len == 0 && filter->domain.len == 0;
 }
 
+/* Reports whether the owner of MESSAGE, an account or a domain, has been renamed into the filter's domain. */
+static bool has_moved_to_domain(const struct ph_op_queue_filter *filter,
+                                const struct ph_queue_message *message)
+{
+    const struct ph_bytes owner = ph_bytes_str(ph_queue_owner(message));
+    struct ph_arena arena;
+    struct ph_bytes domain = PH_BYTES("");
+    struct ph_bytes user = {0};
+    ph_arena_init(&arena, 0);
+    if (ph_bytes_starts(owner, PH_BYTES("@"))) {
+        domain = ph_domain_follow(ph_accounts_states(filter->accounts), ph_domain_of(owner),
+                                  message->queued_us, &arena);
+    } else if (ph_queued_owner(filter->accounts, message, &arena, &user)) {
+        domain = ph_domain_of(user);
+    }
+    const bool has_moved = domain.len > 0 && ph_bytes_ieq(domain, ph_bytes_from(filter->user, 1));
+    ph_arena_fini(&arena);
+    return has_moved;
+}
+
 /* A message belongs to the account that submitted it, and to its owner. */
 static bool is_of_user(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
 {
     const char *owner = ph_queue_owner(message);
     if (filter->user.len == 0 || filter->user.ptr[0] == '@') {
-        return meets(filter->user, strchrnul(owner, '@'));
+        return meets(filter->user, strchrnul(owner, '@')) || has_moved_to_domain(filter, message);
     }
     return ph_op_subject_had(&filter->subject, ph_bytes_str(message->user), message->queued_us, false) ||
            (owner != message->user &&

@@ -227,6 +227,19 @@ static const struct ph_admin *admin_of(const struct ending *e, size_t source)
     return ph_channel_admin(e->sources.items[source]->store.side.channel);
 }
 
+/* A dry run changes its temporary copy of the backup. */
+static int rename_domains(struct ending *e, struct ph_channel *store)
+{
+    if (!e->keeps_revocations || e->sources.count == 0) {
+        return PH_OK;
+    }
+    ph_channel_enter(store);
+    const int result =
+        ph_revocations_rename_domains(e->revocations, ph_channel_admin(store), e->found, e->err);
+    ph_channel_leave(store);
+    return result;
+}
+
 static int keep_revocations(struct ending *e)
 {
     if (!e->keeps_revocations || e->is_dry || e->sources.count == 0) {
@@ -305,6 +318,7 @@ static int change(struct ending *e)
     const struct ph_restore_end *end = e->end;
     struct ph_channel *store = e->is_dry ? e->backup.channel : e->restored.channel;
     int result = store != NULL && (!e->is_dry || e->keeps_mail) ? record_baseline(e, store) : PH_OK;
+    result = result == PH_OK ? rename_domains(e, store) : result;
     result = result == PH_OK ? keep_revocations(e) : result;
     if (result == PH_OK && e->is_dry && e->keeps_mail && e->keeps_revocations && e->sources.count > 0) {
         json_t *ignored = json_object();
