@@ -16,6 +16,7 @@ from support.site import DOMAIN, PASSWORD, SLOW, STRANGER, Site, letter
 
 pytestmark = pytest.mark.asan
 NUMBERS = itertools.count()
+QUEUE = "/mailQueues/outgoing/mails"
 
 
 def hosting_site(stack):
@@ -153,6 +154,57 @@ def test_a_later_journal_of_the_site_applies(site, acme):
         assert status == 403 and "policy all journal" in text
     finally:
         site.run("policy", "unset", "all", "journal")
+
+
+def test_a_customer_cannot_divert_a_journal_of_the_site(site, acme):
+    bank, log = Customer(site), f"log@{acme.domain}"
+    site.server.alias_add(log, f"al+log@{acme.domain}", "group")
+    site.server.alias_add(acme.al, SLOW, "forward")
+    site.run("policy", "set", bank.domain, "journal", log)
+    assert acme.ask("PUT /address/aliases/%2Fdev%2Fnull/sources/void@{domain}") == 204
+    for request in ("PUT /address/forwards/{al}/targets/void@{domain}", f"DELETE /address/forwards/{{al}}/targets/{SLOW}",
+                    "PUT /address/groups/LOG@{domain}/{bo}", "PUT /address/aliases/{bo}/sources/al+log@{domain}",
+                    "POST /users/{al}/leave?forward={bo}", "POST /users/{al}/rename/cy@{domain}", "DELETE /users/{al}"):
+        assert acme.ask(request) == 403, request
+    assert "a journal" in Page(site.server).sign_in(acme.al).refusal("PUT", "forwarding", {"targets": [acme.bo], "keep_copy": False})
+    assert acme.ask("PUT /address/aliases/{al}/sources/info@{domain}") == acme.ask("PUT /address/forwards/{bo}/targets/{al}") == 204
+    assert site.receive(bank.al) == 250
+    [queued] = site.queue("--user", acme.al)
+    assert acme.api.get(QUEUE) == [] and acme.ask(f"DELETE {QUEUE}/{queued['id']}") == 404
+
+    # A forward may be older than the journal.
+    run(site.server, acme.fill(f"alias add --type forward {{al}} void@{{domain}}\n alias remove --type forward {{al}} {SLOW}"))
+    assert site.receive(bank.al) == 250
+    [copy] = site.queue("--recipient", log)
+    assert "an alias discards the journal's mail" in site.run("queue", "list", "--recipient", log)
+    items = json.loads(site.server.cli("--json", "attention", check=False).stdout)["items"]
+    assert [item["domain"] for item in items if item["kind"] == "journal"] == [bank.domain]
+    site.run("queue", "release", copy["id"])
+    site.settle("held", "deferred")
+    assert [item["hold"] for item in site.queue("--recipient", log)] == ["journal"]
+    run(site.server, f"policy unset {bank.domain} journal\n queue delete --recipient {log}")
+
+
+def test_a_customer_sees_the_queued_mail_of_its_groups(site, acme):
+    bank, group = Customer(site), f"all@{acme.domain}"
+    for member in ("a@example.net", "b@example.net"):
+        site.server.alias_add(group, member, "group")
+    site.run("policy", "set", acme.domain, "total-per-hour", "1")
+    assert site.submit(bank.al, group, "news") == 250
+    [held] = acme.api.get(QUEUE)
+    assert held["recipients"] == ["a@example.net", "b@example.net"] and bank.api.get(QUEUE) == []
+    assert [item["domain"] for item in acme.api.get("/attention")["items"] if item["kind"] == "held"] == [acme.domain]
+    path = f"{QUEUE}/{held['name']}"
+    assert (acme.ask(f"POST {path}?action=release"), bank.ask(f"DELETE {path}"), acme.ask(f"DELETE {path}")) == (403, 404, 204)
+
+
+def test_a_customer_gives_no_leavers_forward_to_a_user_whom_the_site_suspended(site, acme):
+    assert acme.ask("POST /users/{bo}/leave") == acme.ask("POST /users/{bo}/leave?forward={al}") == 200
+    for user in (acme.al, acme.bo):
+        site.run("user", "suspend", user)
+        assert acme.ask(f"POST /users/{user}/leave?forward={SLOW}") == acme.ask(f"POST /users/{user}/leave") == 403
+    assert acme.ask(f"PUT /address/forwards/{{bo}}/targets/{SLOW}") == 403
+    assert site.receive(acme.al) == 250 and site.inbox(acme.al) == ["hello"]
 
 
 def test_the_posters_of_the_site_are_complete(site, acme):

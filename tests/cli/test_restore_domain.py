@@ -88,7 +88,7 @@ def test_nothing_goes_to_another_person(site):
 
 
 @pytest.mark.parametrize("selection", [("--domain", DOMAIN), ("--user", ANN)])
-def test_a_suspended_account_gets_no_redirect_back(site, selection):
+def test_a_stolen_account_gets_no_redirect_back(site, selection):
     def restore_scripts(*words):
         return site.run("restore", site.backups / "domain", *selection, *words)
 
@@ -98,6 +98,8 @@ def test_a_suspended_account_gets_no_redirect_back(site, selection):
     site.add(ANN)
     site.server.cli("sieve", "put", ANN, "evil", stdin=b'redirect "thief@example.net";')
     site.server.cli("sieve", "put", ANN, "main", "--activate", stdin=b'require "include"; include :optional "evil";')
+    site.server.alias_add(ANN, "thief@example.net", "forward")
+    site.server.alias_add(INFO, ANN)
     site.run("backup", site.backups / "domain")
     site.run("user", "lockdown", ANN)
     for name in ("evil", "main"):
@@ -107,7 +109,20 @@ def test_a_suspended_account_gets_no_redirect_back(site, selection):
     assert scripts() == {"main": False}
     site.run("user", "resume", ANN)
     site.run("sieve", "delete", ANN, "main")
-    assert 'Sieve script "main" restored and activated' in restore_scripts()
+    site.run("alias", "remove", INFO, ANN)
+    report, is_domain = restore_scripts(), "--domain" in selection
+    assert f'"evil", which sends mail elsewhere: {ANN} has been locked down since' in report
+    assert (f"not restored: forward to thief@example.net: {ANN} has been locked down since" in report) == is_domain
+    assert (scripts(), targets(site, ANN), targets(site, INFO)) == ({"main": False}, [], [ANN] if is_domain else [])
+
+    # A lockdown before the backup changes nothing.
+    site.server.cli("sieve", "put", ANN, "evil", stdin=b'redirect "home@example.net";')
+    site.run("sieve", "activate", ANN, "main")
+    site.run("backup", site.backups / "later")
+    site.run("sieve", "deactivate", ANN)
+    for name in ("evil", "main"):
+        site.run("sieve", "delete", ANN, name)
+    assert 'Sieve script "main" restored and activated' in site.run("restore", site.backups / "later", *selection)
     assert scripts() == {"evil": False, "main": True}
 
 

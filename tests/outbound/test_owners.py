@@ -6,6 +6,7 @@ import email
 import imaplib
 import json
 import re
+import sqlite3
 
 import pytest
 
@@ -87,6 +88,7 @@ def test_nothing_automatic_leaves_for_a_suspended_owner(site):
     assert site.inbox(AL) == site.inbox(AMY) == ["hello"]
     assert [(item["owner"], item["hold"], item["hold_reason"]) for item in site.queue()] == [
         (f"@{ACME}", "account", "the domain is suspended")]
+    assert f"{HOME} (the domain is suspended)" in site.run("queue", "list")
 
     site.run("vacation", "set", BEA, stdin=b"Away.")
     forward(site, BEA, SLOW)
@@ -97,6 +99,42 @@ def test_nothing_automatic_leaves_for_a_suspended_owner(site):
     site.run("user", "leave", BEN, "--forward", PARTNER)
     assert receive(site, BEA, "after", sender=HOME) == receive(site, BEN, "for the leaver") == OK
     assert outside(site) == [(PARTNER, "for the leaver")]
+
+
+def test_a_held_forward_is_not_the_only_copy(site):
+    forward(site, BEA, SLOW)
+    site.put_script(BEN, f'redirect "{BEA}";')
+    run(site, f"policy set {BEA} limit-per-day 3")
+    assert submit(site, BEA, [SLOW], "own") == receive(site, BEA, "first") == receive(site, BEN, "second") == OK
+    assert receive(site, BEA, "third") == receive(site, BEN, "fourth") == OK
+    site.settle("deferred", "held")
+    assert held(site) == [(BEA, "limit", 1)] * 2 and site.inbox(BEA) == ["fourth", "third"]
+
+    own, *incoming = (item["id"] for item in site.queue())
+    warning = site.json("user", "lockdown", BEA)["warning"]
+    assert f"(4: {' '.join(incoming)})" in warning and own not in warning
+    site.run(*re.search("`posthouse (.*)`", warning)[1].split())
+    assert [item["id"] for item in site.queue()] == incoming
+
+
+def test_a_journal_copy_waits_for_a_rename(site):
+    def change_store(statement):
+        site.server.stop()
+        with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as database:
+            database.execute(statement)
+        site.server.start()
+
+    site.run("policy", "set", BANK, "journal", AMY)
+    change_store("CREATE TRIGGER interrupt BEFORE DELETE ON user BEGIN SELECT abs(-9223372036854775807 - 1); END")
+    assert "repeat the command" in site.refusal("user", "rename", AMY, LOG, "--no-alias")
+    assert receive(site, BEA, "hello") == OK
+    site.settle("deferred", "held")
+    assert [item["state"] for item in site.queue()] == ["deferred"]
+    change_store("DROP TRIGGER interrupt")
+    site.run("user", "rename", AMY, LOG, "--no-alias")
+    site.run("queue", "retry", "--all")
+    site.settle()
+    assert journal(site.folders(LOG)["INBOX"]) == [("hello", "smtp", BEA)]
 
 
 def test_each_owner_has_its_own_message_and_sender(site):

@@ -67,6 +67,7 @@ struct ph_restore_holder {
     const char *key;
     struct ph_bytes entry; /* the id of its directory entry, if any */
     bool is_suspended;
+    uint64_t lockdown_s; /* the time of its last lockdown; 0: none */
 };
 /* Asks the live store for an account. BY is "key", or "user" for the present or last holder of a name. */
 int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
@@ -83,7 +84,7 @@ struct ph_restore_party {
 };
 int ph_restore_follow(struct ph_restore *r, const char *address,
                       struct ph_restore_party *out_party) PH_MUST_USE;
-/* The same for a user of the backup. PH_ENOTFOUND: it has no such user. */
+/* The same for a user of the backup, as the owner of forwards and scripts. PH_ENOTFOUND: it has no such user. */
 int ph_restore_follow_account(struct ph_restore *r, const char *name,
                               struct ph_restore_party *out) PH_MUST_USE;
 /* Compares the mappings of SOURCE in both stores. *OUT_MAPPINGS is a new array, also after an error. Each item has type and

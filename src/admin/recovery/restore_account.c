@@ -261,7 +261,7 @@ static bool has_script(const json_t *scripts, const char *name)
 }
 
 /* Adds the scripts whose names the user no longer has. One that was active is activated unless another one is. Scripts can include
- * each other, so an account that was suspended since gets none that sends mail elsewhere, and none is activated. */
+ * each other, so an account that was suspended or locked down since gets none that sends mail elsewhere, and none is activated. */
 static int restore_scripts(struct account *a)
 {
     struct ph_restore *r = a->r;

@@ -8,6 +8,7 @@
 #include "account/identity.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/restore-private.h"
+#include "auth/credential/valid_after.h"
 #include "base/json.h"
 #include "store/account/user.h"
 
@@ -45,6 +46,7 @@ int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
         .key = ph_arena_strdup(&r->arena, ph_bytes_str(ph_json_text(answer, "key"))),
         .entry = ph_bytes_str(copy_of(r, ph_json_text(answer, "entry"))),
         .is_suspended = json_is_true(json_object_get(answer, "suspended")),
+        .lockdown_s = (uint64_t)json_integer_value(json_object_get(answer, "valid_after")),
     };
     json_decref(answer);
     return result;
@@ -76,8 +78,8 @@ static int list_mappings(struct ph_restore *r, const struct ph_admin_peer *store
 
 /* ---- Accounts ---- */
 
-/* A leaver or a stolen account must not get its rights back. */
-int ph_restore_follow_account(struct ph_restore *r, const char *name, struct ph_restore_party *out)
+/* A leaver or a stolen account must not get its rights back. After a lockdown, the thief may have made what the account IS_OWNER of. */
+static int follow_account(struct ph_restore *r, const char *name, bool is_owner, struct ph_restore_party *out)
 {
     const struct ph_bytes user = ph_bytes_str(name);
     const json_t *restored = json_object_get(r->accounts, name);
@@ -96,8 +98,15 @@ int ph_restore_follow_account(struct ph_restore *r, const char *name, struct ph_
     } else if (holder.is_suspended && !json_is_true(json_object_get(restored, "was_missing")) &&
                !ph_user_is_suspended(r->backup->accounts, user)) {
         out->reason = ph_arena_printf(&r->arena, "%s has been suspended since", holder.user);
+    } else if (is_owner && holder.lockdown_s > ph_valid_after_get(r->backup->accounts, user)) {
+        out->reason = ph_arena_printf(&r->arena, "%s has been locked down since", holder.user);
     }
     return result;
+}
+
+int ph_restore_follow_account(struct ph_restore *r, const char *name, struct ph_restore_party *out)
+{
+    return follow_account(r, name, true, out);
 }
 
 /* ---- Mappings ---- */
@@ -233,7 +242,7 @@ static int find_party(struct ph_restore *r, const char *address, unsigned depth,
     if (!is_local || address[0] == '@') {
         return PH_OK;
     }
-    int result = ph_restore_follow_account(r, address, out);
+    int result = follow_account(r, address, false, out);
     if (result != PH_ENOTFOUND) {
         return result;
     }

@@ -202,11 +202,18 @@ static void add_outside(struct ph_delivery *delivery, unsigned index, const stru
         is_counted && outside->source.len > 0
             ? ph_owner_of_target(delivery, user, outside->forwarder, outside->source)
             : user;
+    const bool is_forward = !ph_bytes_eq(owner, user) && ph_bytes_eq(owner, outside->forwarder);
+    const bool is_within_limit = is_forward && ph_owner_count_forward(delivery, owner);
+    if (is_forward && !is_within_limit) {
+        found->users.list[found->users.count++] =
+            (struct ph_target){ph_arena_bytes(&delivery->arena, owner), PH_BYTES("INBOX")};
+    }
     redirect->recipients[redirect->recipient_count++] = (struct ph_owned_copy){
         {address, "", PH_NOTIFY_FAILURE},
         {"forwarded", ph_filing_named_as(delivery, target),
          outside->forwarder.len > 0 ? ph_arena_bytes(&delivery->arena, outside->forwarder) : user},
-        ph_arena_bytes(&delivery->arena, owner)};
+        ph_arena_bytes(&delivery->arena, owner),
+        is_within_limit};
     redirect->has_routed = redirect->has_routed || outside->is_routed;
     found->counted += is_counted && ph_bytes_eq(owner, user) ? 1 : 0;
 }

@@ -261,14 +261,17 @@ static void list_recipients(struct ph_delivery *delivery, enum way way, struct p
                 continue;
             }
             link->remote->is_listed = true;
+            const struct ph_bytes owner =
+                way == MAPPED
+                    ? ph_owner_of_target(delivery, delivery->origin.account, link->forwarder, link->source)
+                    : copies->owner;
             copies->list[copies->count++] =
                 (struct ph_owned_copy){{link->remote->address, original, notify_of(recipient)},
                                        {way == DIRECT ? "queued" : "forwarded", recipient->address,
                                         way == DIRECT ? delivery->origin.account : link->forwarder,
                                         .reason = way == ROUTED ? "it has a route" : NULL},
-                                       way == MAPPED ? ph_owner_of_target(delivery, delivery->origin.account,
-                                                                          link->forwarder, link->source)
-                                                     : copies->owner};
+                                       owner,
+                                       link->remote->is_counted && ph_bytes_eq(owner, link->forwarder)};
         }
     }
 }

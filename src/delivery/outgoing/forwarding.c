@@ -48,12 +48,26 @@ static void add_target(struct ph_delivery *delivery, struct ph_delivery_recipien
     }
 }
 
-/* Returns whether any remote address was removed. */
+/* Counts a forward for its user, and reports whether it exceeds their limits. The origin's own copies are counted in enqueue.c. */
+static bool is_over_limit(struct ph_delivery *delivery, const struct ph_remote_link *link)
+{
+    const struct ph_bytes user = link->forwarder;
+    if (user.len == 0 || link->is_routed || link->remote->is_listed || link->remote->is_counted ||
+        ph_bytes_eq(user, delivery->origin.owner) ||
+        !ph_bytes_eq(user, ph_owner_of_target(delivery, PH_BYTES(""), user, link->source))) {
+        return false;
+    }
+    link->remote->is_counted = ph_owner_count_forward(delivery, user);
+    return !link->remote->is_counted;
+}
+
+/* Returns whether the destinations have changed. */
 static bool apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient *recipient)
 {
     const unsigned count = recipient->remote_count;
     const unsigned mark = 1 + (unsigned)(recipient - delivery->recipients);
     unsigned kept = 0;
+    bool has_changed = false;
     for (unsigned i = 0; i < count; i++) {
         const struct ph_remote_link link = recipient->remotes[i];
         const enum ph_forwarding decision =
@@ -63,9 +77,19 @@ static bool apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient 
         ph_arena_reset(&delivery->lookup);
         if (decision == PH_FORWARDING_ALLOWED) {
             recipient->remotes[kept++] = link;
-            continue;
+            if (!is_over_limit(delivery, &link)) {
+                continue;
+            }
+        } else {
+            ph_outcome_add(delivery,
+                           (struct ph_outcome){"withheld", recipient->address, link.forwarder,
+                                               .recipient = link.remote->address,
+                                               .reason = ph_forwarding_reason(decision),
+                                               .owner = ph_owner_of_target(delivery, PH_BYTES(""),
+                                                                           link.forwarder, link.source)});
         }
-        if (kept == i) {
+        if (!has_changed) {
+            has_changed = true;
             unsigned *targets =
                 ph_arena_alloc(&delivery->arena, (recipient->target_count + count) * sizeof *targets);
             recipient->targets =
@@ -74,11 +98,6 @@ static bool apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient 
                 delivery->targets.list[targets[k]].named_by = mark;
             }
         }
-        ph_outcome_add(delivery,
-                       (struct ph_outcome){
-                           "withheld", recipient->address, link.forwarder, .recipient = link.remote->address,
-                           .reason = ph_forwarding_reason(decision),
-                           .owner = ph_owner_of_target(delivery, PH_BYTES(""), link.forwarder, link.source)});
         if (link.forwarder.len > 0) {
             add_target(delivery, recipient, mark, link.forwarder);
         }
@@ -89,7 +108,7 @@ static bool apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient 
         ph_outcome_refuse(delivery, recipient->address, recipient->owner,
                           ph_forwarding_reason(PH_FORWARDING_SPAM));
     }
-    return kept < count;
+    return has_changed;
 }
 
 void ph_forwarding_apply(struct ph_delivery *delivery)

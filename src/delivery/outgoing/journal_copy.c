@@ -277,6 +277,7 @@ static int fail(struct ph_delivery *delivery, struct ph_bytes address, const str
 }
 
 /* Gives COPY its recipient. If the journal takes no mail, the copy is held, so that the message is not deferred for all recipients.
+ * After a temporary failure, such as during a rename, the queue retries it instead.
  * The name of a removed user may have a new holder, so that copy is held for the postmaster. */
 static int address_copy(struct ph_delivery *copy, const struct journal *journal)
 {
@@ -288,6 +289,10 @@ static int address_copy(struct ph_delivery *copy, const struct journal *journal)
                                         : ph_delivery_add_recipient(copy, address, &index, &reason);
     if (result == PH_OK) {
         return PH_OK;
+    }
+    if (result == PH_EUNAVAILABLE && ph_deliveries_can_send(copy->shared)) {
+        ph_delivery_set_not_before(copy, ph_real_us(copy->shared->options.clock));
+        return ph_delivery_add_unresolved(copy, address, &reason);
     }
     copy->outgoing.journal_fault = ph_arena_strdup(&copy->arena, ph_bytes_str(reason.text));
     copy->verdict.holds_all = true;

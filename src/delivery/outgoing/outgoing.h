@@ -23,8 +23,9 @@ struct ph_remote {
     struct ph_map_node node;
     struct ph_bytes key; /* canonical */
     const char *address;
-    bool is_listed; /* in a queue message */
-    bool is_wanted; /* used while recipients are removed (edit.c) */
+    bool is_listed;  /* in a queue message */
+    bool is_wanted;  /* used while recipients are removed (edit.c) */
+    bool is_counted; /* toward the limits of a user who forwards to it (forwarding.c) */
 };
 
 /* How a recipient leads to a remote address. */
@@ -119,7 +120,8 @@ enum ph_forwarding {
 enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_bytes user,
                                         struct ph_bytes source, struct ph_bytes address, bool is_script);
 const char *ph_forwarding_reason(enum ph_forwarding decision);
-/* Removes the outside targets that it refuses. Their forwarders get the message instead. */
+/* Removes the outside targets that it refuses. Their forwarders get the message instead. A forwarder who is over a sending
+ * limit gets it too. */
 void ph_forwarding_apply(struct ph_delivery *delivery);
 
 /* ---- queued_copy.c ---- */

@@ -42,6 +42,9 @@ bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes o
 int ph_owner_check_recipient(const struct ph_delivery *delivery, const struct ph_resolved *resolved,
                              struct ph_error *err)
 {
+    if (delivery->origin.entry == PH_ENTRY_JOURNAL && resolved->targets.is_discarded) {
+        return ph_fail(err, PH_EDENIED, "an alias discards the journal's mail");
+    }
     const bool is_local_report =
         delivery->origin.account.len == 0 && (resolved->targets.count > 0 || resolved->targets.owner.len > 0);
     return ph_delivery_has(delivery, PH_ORIGIN_AUTOMATIC) && !is_local_report &&
@@ -72,6 +75,12 @@ int ph_owner_admit(struct ph_delivery *delivery, struct ph_bytes owner, unsigned
     return result;
 }
 
+bool ph_owner_count_forward(struct ph_delivery *delivery, struct ph_bytes user)
+{
+    struct ph_queue_message message = {0};
+    return ph_owner_admit(delivery, user, 1, &message) == PH_OK && message.hold == PH_HOLD_NONE;
+}
+
 /* ---- A queue message for each owner ---- */
 
 struct envelope {
@@ -86,7 +95,7 @@ struct envelope {
 struct share {
     struct ph_map_node node;
     struct ph_bytes owner;
-    unsigned count;
+    unsigned count; /* of those that are not counted yet */
     struct envelope *envelope;
 };
 
@@ -178,7 +187,7 @@ int ph_owner_enqueue(struct ph_delivery *delivery, const struct ph_owned_copies 
                                 .first = {.message = copies->envelope, .owner = copies->owner}};
     int result = PH_OK;
     for (unsigned i = 0; i < copies->count; i++) {
-        share_of(&grouping, copies->list[i].owner)->count++;
+        share_of(&grouping, copies->list[i].owner)->count += copies->list[i].is_counted ? 0 : 1;
     }
     for (unsigned i = 0; result == PH_OK && i < copies->count; i++) {
         struct share *share = share_of(&grouping, copies->list[i].owner);

@@ -20,7 +20,8 @@ struct ph_bytes ph_owner_of_target(const struct ph_delivery *delivery, struct ph
                                    struct ph_bytes forwarder, struct ph_bytes source);
 /* Reports whether OWNER or its domain is suspended. A lockdown suspends too. */
 bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes owner);
-/* Returns PH_EDENIED for automatic mail of a suspended owner. Only a report for a local user passes. */
+/* Returns PH_EDENIED for automatic mail of a suspended owner. Only a report for a local user passes. Also refuses a journal
+ * copy that would be discarded, so that it is held. */
 int ph_owner_check_recipient(const struct ph_delivery *delivery, const struct ph_resolved *resolved,
                              struct ph_error *err) PH_MUST_USE;
 
@@ -29,6 +30,7 @@ struct ph_owned_copy {
     struct ph_queue_recipient recipient;
     struct ph_outcome about;
     struct ph_bytes owner;
+    bool is_counted; /* by ph_owner_count_forward */
 };
 
 /* The outside recipients of one content. */
@@ -46,6 +48,9 @@ struct ph_owned_copies {
 /* Counts COUNT recipients toward the limits of OWNER, or sets the hold of MESSAGE. */
 int ph_owner_admit(struct ph_delivery *delivery, struct ph_bytes owner, unsigned count,
                    struct ph_queue_message *message) PH_MUST_USE;
+/* Counts one recipient of a forward toward the limits of USER, before the local copies are chosen. Returns false if it could not. The
+ * copy is then admitted like any other, and USER must keep the message, so that a held copy is not the only one. */
+bool ph_owner_count_forward(struct ph_delivery *delivery, struct ph_bytes user);
 /* Admits the copies of the other owners, and adds a queue message for each owner to the delivery's plan. */
 int ph_owner_enqueue(struct ph_delivery *delivery, const struct ph_owned_copies *copies) PH_MUST_USE;
 

@@ -182,10 +182,24 @@ static int read_mapping(struct ph_operation *op, struct ph_mapping *out_mapping)
                    (int)(type.len > 60 ? 60 : type.len), (const char *)type.ptr);
 }
 
+/* The forward of a user who has left belongs to their domain, so their suspension would not stop it. */
+static int check_leaver(struct ph_operation *op, const struct ph_mapping *mapping)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_bytes user = {0};
+    return mapping->type == PH_MAPPING_FORWARD &&
+                   ph_address_canonical(mapping->source, &op->arena, &user, NULL) == PH_OK &&
+                   ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user, NULL, NULL)
+               ? ph_op_check_site_suspension(op, user)
+               : PH_OK;
+}
+
 int ph_op_alias_add(struct ph_operation *op)
 {
     struct ph_mapping mapping = {0};
     int result = read_mapping(op, &mapping);
+    result = result == PH_OK ? ph_op_journal_check_caller(op, mapping.source) : result;
+    result = result == PH_OK ? check_leaver(op, &mapping) : result;
     if (result == PH_OK) {
         const char *warning =
             mapping.type == PH_MAPPING_FORWARD ? NULL : ph_op_group_rights_warning(op, mapping.source);
@@ -223,6 +237,7 @@ int ph_op_alias_remove(struct ph_operation *op)
 {
     struct ph_mapping mapping = {0};
     int result = read_mapping(op, &mapping);
+    result = result == PH_OK ? ph_op_journal_check_caller(op, mapping.source) : result;
     result = result == PH_OK ? ph_op_journal_check_mapping(op, &mapping) : result;
     result = result == PH_OK ? ph_mapping_remove(op->admin->accounts, &mapping, op->err) : result;
     if (result == PH_ENOTFOUND) {

@@ -182,6 +182,7 @@ static int remove_user(struct ph_operation *op, struct ph_bytes user)
         result = take_user(op, &user);
     }
     result = result == PH_OK ? ph_holds_check_free_everywhere(op->admin->accounts, user, op->err) : result;
+    result = result == PH_OK ? ph_op_journal_check_caller(op, user) : result;
     result = result == PH_OK ? check_duties(op, user) : result;
     result = result == PH_OK ? ph_op_hold_mail(op, user, "scheduled") : result;
     const size_t members = json_object_size(op->result);
@@ -279,6 +280,8 @@ int ph_op_user_leave(struct ph_operation *op)
     const bool has_forward = json_object_get(op->request->arguments, "forward") != NULL;
     const bool is_real = !ph_op_flag(op, "dry-run");
     int result = take_user(op, &user);
+    result = result == PH_OK ? ph_op_check_site_suspension(op, user) : result;
+    result = result == PH_OK ? ph_op_journal_check_caller(op, user) : result;
     forward.source = ph_user_address(accounts, user, &op->arena);
     result = result == PH_OK && has_forward ? ph_op_text(op, "forward", &forward.target) : result;
     if (result == PH_OK) {

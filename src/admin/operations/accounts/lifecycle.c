@@ -17,6 +17,7 @@
 #include "admin/operations/accounts/rename_changes.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/permission.h"
+#include "admin/operations/policy/journal_address.h"
 #include "admin/operations/queue/queue-private.h"
 #include "auth/access.h"
 #include "auth/credential/valid_after.h"
@@ -161,7 +162,8 @@ static int locate_tenure(struct ph_operation *op)
 }
 
 /* For `restore --user`: "key" gives the "user" who has it, and "user" gives the "key" of its present or last holder.
- * "entry" is the id of that user's directory entry. "domain" gives only its "tenure_start", and both names of its last rename. */
+ * "entry" is the id of that user's directory entry, and "valid_after" the time of their last lockdown.
+ * "domain" gives only its "tenure_start", and both names of its last rename. */
 int ph_op_user_locate(struct ph_operation *op)
 {
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
@@ -187,6 +189,8 @@ int ph_op_user_locate(struct ph_operation *op)
         json_object_set_new(op->result, "user", result == PH_OK ? ph_op_string(user) : json_null());
         json_object_set_new(op->result, "suspended",
                             json_boolean(ph_user_is_suspended(op->admin->accounts, user)));
+        json_object_set_new(op->result, "valid_after",
+                            json_integer((json_int_t)ph_valid_after_get(op->admin->accounts, user)));
         result = result == PH_ENOTFOUND ? PH_OK : result;
     }
     return result;
@@ -260,6 +264,20 @@ int ph_op_suspend(struct ph_operation *op, struct ph_bytes user)
     return ph_account_suspend(&job, ph_op_author(op->request));
 }
 
+int ph_op_check_site_suspension(struct ph_operation *op, struct ph_bytes user)
+{
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    if (ph_op_author(op->request) == PH_AUTHOR_SITE) {
+        return PH_OK;
+    }
+    const int result = ph_account_learn_changes(op->admin, op->err);
+    return result == PH_OK && ph_user_is_suspended(op->admin->accounts, user) &&
+                   ph_account_author(&job, ph_record_kind(PH_ACCOUNT_SUSPENDED)->name, "yes") ==
+                       PH_AUTHOR_SITE
+               ? ph_author_refuse(PH_AUTHOR_SITE, "suspended: yes", op->err)
+               : result;
+}
+
 int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *state)
 {
     uint64_t count = 0;
@@ -326,6 +344,7 @@ int ph_op_user_rename(struct ph_operation *op)
     if (result == PH_OK &&
         ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), from, NULL) == PH_OK) {
         result = ph_domains_check_together(op->admin->accounts, from, to, op->err);
+        result = result == PH_OK ? ph_op_journal_check_caller(op, from) : result;
     }
     bool is_in_directory = false;
     if (result == PH_OK && ph_directory_client(op->admin->accounts) != NULL) {

@@ -40,5 +40,7 @@ int ph_op_after_new_password(struct ph_operation *op, struct ph_bytes user) PH_M
 int ph_op_claim_settings(struct ph_operation *op, struct ph_bytes user, int kind, json_t *wanted) PH_MUST_USE;
 /* Suspends USER. A caller with limited domains can later resume them only if the site has not suspended them too. */
 int ph_op_suspend(struct ph_operation *op, struct ph_bytes user) PH_MUST_USE;
+/* PH_EDENIED: the site has suspended USER, and the caller does not act for the site. */
+int ph_op_check_site_suspension(struct ph_operation *op, struct ph_bytes user) PH_MUST_USE;
 
 #endif

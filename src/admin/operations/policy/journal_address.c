@@ -13,6 +13,7 @@ struct journal {
     int result;              /* of the expansion; PH_EDENIED for an outside address */
     struct ph_targets targets;
     struct journal *next;
+    enum ph_rule_author author;
 };
 
 static struct journal *list_journals(struct ph_operation *op)
@@ -23,7 +24,8 @@ static struct journal *list_journals(struct ph_operation *op)
              accounts, PH_RULE_SETTING, ph_bytes_str(ph_settings[PH_SETTING_JOURNAL].name), &op->arena);
          rule != NULL; rule = rule->next) {
         struct journal one = {ph_term_name(accounts, rule->subject, &op->arena),
-                              ph_term_name(accounts, rule->value, &op->arena), PH_ENOTFOUND, .next = first};
+                              ph_term_name(accounts, rule->value, &op->arena), PH_ENOTFOUND, .next = first,
+                              .author = rule->author};
         struct ph_error ignored = {0};
         if (one.of.len == 0 || ph_bytes_eq(rule->value, PH_BYTES("none"))) {
             continue;
@@ -103,6 +105,47 @@ int ph_op_journal_check_mapping(struct ph_operation *op, const struct ph_mapping
     return PH_OK;
 }
 
+/* A mapping for a subaddress takes precedence over its base address, so both count as one. */
+static bool is_affected(struct ph_operation *op, struct ph_bytes address, struct ph_bytes name)
+{
+    return depends_on(op, address,
+                      name.ptr[0] == '@'
+                          ? name
+                          : ph_policy_base_address(name, op->admin->subaddress_separator, &op->arena));
+}
+
+static bool is_on_path(struct ph_operation *op, const struct journal *journal, struct ph_bytes name)
+{
+    bool is_found = journal->address.len > 0 && is_affected(op, journal->address, name);
+    for (const struct ph_passed_address *one = journal->targets.passed; !is_found && one != NULL;
+         one = one->next) {
+        is_found = is_affected(op, one->address, name);
+    }
+    for (unsigned i = 0; !is_found && i < journal->targets.count; i++) {
+        is_found = is_affected(op, journal->targets.list[i].user, name);
+    }
+    return is_found;
+}
+
+/* Mappings have no author, so all those of such an address count as the site's. The operation itself reports an invalid name. */
+int ph_op_journal_check_caller(struct ph_operation *op, struct ph_bytes name)
+{
+    const bool is_domain = ph_bytes_starts(name, PH_BYTES("@"));
+    if (ph_op_author(op->request) == PH_AUTHOR_SITE ||
+        !ph_rules_exist(op->admin->accounts, PH_RULE_SETTING) ||
+        (is_domain ? ph_domain_canonical(ph_bytes_from(name, 1), &op->arena, &name, NULL)
+                   : ph_address_canonical(name, &op->arena, &name, NULL)) != PH_OK) {
+        return PH_OK;
+    }
+    name = is_domain ? ph_address_join(PH_BYTES(""), name, &op->arena) : name;
+    for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
+        if (journal->author == PH_AUTHOR_SITE && is_on_path(op, journal, name)) {
+            return ph_author_refuse(PH_AUTHOR_SITE, "the address gets a journal", op->err);
+        }
+    }
+    return PH_OK;
+}
+
 int ph_op_journal_check_target(struct ph_operation *op, struct ph_bytes user)
 {
     for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
@@ -123,8 +166,8 @@ void ph_attention_of_journals(struct ph_attention *attention)
         const char *domain = ph_arena_strdup(&op->arena, ph_bytes_from(ph_term_domain(journal->of), 1));
         const bool has_domain = json_object_get(attention->domains, domain) != NULL;
         const bool needs_sending = journal->result == PH_EDENIED || journal->targets.outside_count > 0;
-        const bool is_broken =
-            journal->result == PH_ENOTFOUND || (needs_sending && !ph_accounts_can_send(op->admin->accounts));
+        const bool is_broken = journal->result == PH_ENOTFOUND || journal->targets.is_discarded ||
+                               (needs_sending && !ph_accounts_can_send(op->admin->accounts));
         if (is_broken && (has_domain || attention->is_of_site)) {
             ph_attention_add(
                 attention,

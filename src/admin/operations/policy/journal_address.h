@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Protects the addresses of journals from commands that would leave them without a target. Both checks return PH_EDENIED. */
+/* Protects the addresses of journals from commands that would divert their mail or leave them without a target. The checks return PH_EDENIED. */
 #ifndef PH_ADMIN_OPERATIONS_POLICY_JOURNAL_ADDRESS_H
 #define PH_ADMIN_OPERATIONS_POLICY_JOURNAL_ADDRESS_H
 
 #include "admin/operations/operations-private.h"
 
+/* Refuses a caller who does not act for the site, if a journal of the site passes through or ends at NAME: an address or "@domain". */
+int ph_op_journal_check_caller(struct ph_operation *op, struct ph_bytes name) PH_MUST_USE;
 /* Refuses to remove MAPPING if it is the last one of an address that a journal's mail passes through. */
 int ph_op_journal_check_mapping(struct ph_operation *op, const struct ph_mapping *mapping) PH_MUST_USE;
 /* Refuses to end the mail of USER if they are the only target of a journal's alias. */

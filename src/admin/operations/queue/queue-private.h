@@ -28,7 +28,8 @@ int ph_op_queue_check(struct ph_operation *op) PH_MUST_USE;
 /* Reads the filter from the arguments. An empty value is an error, so that an unset shell variable selects nothing. */
 int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_filter) PH_MUST_USE;
 bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
-/* Reports whether the caller may see MESSAGE: one of its users submitted it, or nobody did and one of its addresses is a recipient. */
+/* Reports whether the caller may see MESSAGE: one of its users or domains owns it, or no account does and one of its addresses is a
+ * recipient. */
 bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
 /* Reports whether the caller may see the recipient INDEX, if MESSAGE is visible. */
 bool ph_op_queue_shows_recipient(const struct ph_op_queue_filter *filter,

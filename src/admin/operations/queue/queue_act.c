@@ -7,6 +7,8 @@
 #include "jmap/account/submission_track.h"
 #include "mailbox/history.h"
 
+enum { INCOMING_IDS_MAX = 10 };
+
 struct chosen {
     const char *user; /* of a JMAP submission; NULL for other mail */
     struct ph_uuid submission;
@@ -34,6 +36,8 @@ struct run {
     uint64_t refused;
     uint64_t left_in_quarantine;
     struct ph_error refusal; /* of the first such message */
+    uint64_t incoming;       /* in a lockdown: the messages that the user was passing on */
+    const char *incoming_ids;
 };
 
 /* Notes a message that cannot be changed. The others still are. */
@@ -65,6 +69,27 @@ static bool has_effect(const struct run *run, const struct ph_queue_message *mes
     }
 }
 
+/* A forward has another user than its owner. A redirect has the user's name, but another sender, and never the id of its delivery. */
+static bool is_incoming(const struct run *run, const struct ph_queue_message *message, const char *id)
+{
+    const char *owner = ph_queue_owner(message);
+    if (strcmp(owner, message->user) != 0) {
+        return ph_op_subject_had(&run->filter.subject, ph_bytes_str(owner), message->queued_us, false);
+    }
+    return message->origin.entry != PH_ENTRY_VACATION && message->origin.entry != PH_ENTRY_NOTIFY &&
+           !ph_bytes_ieq(ph_bytes_str(message->sender), ph_bytes_str(owner)) &&
+           strcmp(message->origin.trace, id) != 0;
+}
+
+static void note_incoming(struct run *run, const struct ph_queue_message *message)
+{
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&message->id, id);
+    if (is_incoming(run, message, id) && run->incoming++ < INCOMING_IDS_MAX) {
+        run->incoming_ids = ph_arena_printf(&run->op->arena, "%s %s", run->incoming_ids, id);
+    }
+}
+
 static int choose(const struct ph_queue_message *message, const char *owner, void *ctx, struct ph_error *err)
 {
     struct run *run = ctx;
@@ -75,6 +100,9 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
     }
     if (!ph_op_queue_matches(&run->filter, message)) {
         return PH_OK;
+    }
+    if (run->action == PH_QUEUE_HOLD_ACCOUNT && run->filter.state.len == 0) {
+        note_incoming(run, message);
     }
     const char *refusal = ph_op_queue_closure(run->op, message);
     refusal = refusal != NULL ? refusal : ph_op_queue_refusal(&run->filter, message, run->action);
@@ -298,6 +326,7 @@ int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const c
     run->op = op;
     run->action = PH_QUEUE_HOLD_ACCOUNT;
     run->is_dry_run = is_dry_run;
+    run->incoming_ids = "";
     run->filter = (struct ph_op_queue_filter){.user = user,
                                               .subject = ph_op_subject_of(op->admin, user, &op->arena),
                                               .state = ph_bytes_str(state),
@@ -306,6 +335,17 @@ int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const c
     const int result = op->admin->queue == NULL ? PH_OK : apply_to_matches(run);
     ph_arena_fini(&run->arena);
     *out_count = run->changed;
+    if (run->incoming > 0) {
+        const char *name = ph_arena_strdup(&op->arena, user);
+        ph_op_warn(
+            op,
+            ph_arena_printf(
+                &op->arena,
+                "the queue has incoming mail that the user forwarded or redirected, possibly its only copy "
+                "(%llu:%s%s); `posthouse queue delete --user %s --sender %s` leaves it",
+                (unsigned long long)run->incoming, run->incoming_ids,
+                run->incoming > INCOMING_IDS_MAX ? " and more" : "", name, name));
+    }
     return result;
 }
 

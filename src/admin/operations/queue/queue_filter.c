@@ -77,10 +77,19 @@ int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_f
     return result;
 }
 
+/* Reports whether a domain of the caller owns MESSAGE, such as the copy for a group's outside members. */
+static bool is_of_own_domain(const struct ph_grant *grant, struct ph_accounts *accounts,
+                             const struct ph_queue_message *message)
+{
+    const char *owner = ph_queue_owner(message);
+    return owner[0] == '@' && ph_grant_covers_at(grant, accounts, ph_bytes_str(owner), message->queued_us);
+}
+
 bool ph_op_queue_shows_recipient(const struct ph_op_queue_filter *filter,
                                  const struct ph_queue_message *message, unsigned index)
 {
     return ph_queue_account(message)[0] != '\0' ||
+           is_of_own_domain(filter->grant, filter->accounts, message) ||
            ph_grant_covers_at(filter->grant, filter->accounts,
                               ph_bytes_str(message->recipients[index].address), message->queued_us);
 }
@@ -101,8 +110,11 @@ bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struc
     if (!ph_grant_is_limited(filter->grant)) {
         return true;
     }
+    if (message->origin.entry == PH_ENTRY_JOURNAL) {
+        return false;
+    }
     if (ph_queue_account(message)[0] == '\0') {
-        return message->origin.entry != PH_ENTRY_JOURNAL && count_own_recipients(filter, message) > 0;
+        return count_own_recipients(filter, message) > 0;
     }
     struct ph_arena arena;
     struct ph_bytes user = {0};
@@ -131,6 +143,9 @@ const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_q
         ph_arena_fini(&arena);
         return refusal;
     }
+    if (is_of_own_domain(grant, op->admin->accounts, message)) {
+        refusal = ph_admin_mail_refusal(op->admin, grant, ph_bytes_str(ph_queue_owner(message)));
+    }
     for (unsigned i = 0; refusal == NULL && i < message->recipient_count; i++) {
         const struct ph_bytes address = ph_bytes_str(message->recipients[i].address);
         refusal =
@@ -145,7 +160,7 @@ const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
     if (!ph_grant_is_limited(filter->grant)) {
         return NULL;
     }
-    if (ph_queue_account(message)[0] == '\0') {
+    if (ph_queue_account(message)[0] == '\0' && !is_of_own_domain(filter->grant, filter->accounts, message)) {
         return count_own_recipients(filter, message) == message->recipient_count
                    ? NULL
                    : "the message has other recipients, so this needs rights for all domains";

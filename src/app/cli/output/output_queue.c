@@ -77,8 +77,8 @@ void ph_output_queue_total(FILE *out, const json_t *result)
 void ph_output_queue_line(FILE *out, const json_t *message)
 {
     const json_t *recipients = json_object_get(message, "recipients");
-    const bool is_held_by_rule =
-        ph_bytes_has_word(PH_BYTES("limit quarantine recovery"), ph_json_bytes(message, "hold"));
+    const bool is_held_by_rule = ph_bytes_has_word(PH_BYTES("limit quarantine recovery journal account"),
+                                                   ph_json_bytes(message, "hold"));
     print_member(out, "", message, "id", "");
     print_member(out, "\t", message, "state", "");
     fprintf(out, "\t%lld", ph_json_number(message, "size"));
