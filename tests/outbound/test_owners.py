@@ -245,3 +245,50 @@ def test_a_copy_names_the_addresses_by_which_it_came(site):
             client.select()
             listed = client.fetch("1", "(BODY.PEEK[HEADER.FIELDS (X-Original-To Subject)])")[1][0][1].decode()
             assert listed == "".join(f"X-Original-To: {one}\r\n" for one in addresses) + "Subject: hello\r\n\r\n"
+
+
+def test_where_an_isolated_address_leads_stays_private(site):
+    site.relay.replies[HOME] = f"550 5.1.1 <{HOME}>: no such user"
+    forward(site, BEA, HOME)
+    site.put_script(BEN, f'redirect "{HOME}";')
+    group(site, ALL, HOME)
+    forward(site, AMY, ALL)
+    run(site, f"policy set {ACME} journal {AL}")
+    assert submit(site, AL, [BEA, BEN], "neighbour") == receive(site, BEA, "stranger") == OK
+    assert receive(site, AMY, "forwarded", sender="") == OK
+    site.server.cli("sendmail", "-f", AL, BEA, stdin=letter("program", AL))
+    site.flush()
+    texts = site.folders(AL)["INBOX"] + [text for _, _, text in site.relay.messages]
+    assert [text for text in texts if HOME.encode() in text] == []
+    assert {one for text in texts for one in re.findall(r"Final-Recipient: rfc822; (\S+)", text.decode())} == {
+        BEA, "undisclosed@forward.invalid"}
+    assert all(b"Status: 5.1.1" in text for text in texts if b"Final-Recipient" in text)
+
+    site.run("sieve", "deactivate", BEN)
+    assert submit(site, BEN, [BEA], "colleague") == OK
+    site.flush()
+    assert f"<{HOME}>: no such user".encode() in site.folders(BEN)["INBOX"][0]
+
+
+def test_the_history_of_a_sender_lacks_the_members_of_an_isolated_group():
+    with contextlib.ExitStack() as stack:
+        site = make_site(stack, outbound={"relay_networks": ["127.0.0.2/32"]})
+        group(site, ALL, HOME)
+        assert site.send(AL, [ALL, PARTNER], letter("scan", AL), source="127.0.0.2")[:9] == OK
+        site.flush()
+        site.server.restart()  # writes the history
+        assert [one["recipient"] for one in site.json("history", AL) if one["event"] == "sent"] == [PARTNER]
+
+
+@pytest.mark.parametrize("command", [f"user suspend {AMY}", f"policy set {AMY} outside-forwarding deny"])
+def test_a_full_user_whose_forward_is_withheld_defers_nobody_else(site, command):
+    assert receive(site, AMY, "first") == OK
+    forward(site, AMY, HOME)
+    site.server.alias_add(LIST, AMY)
+    site.run("quota", "set", AMY, "--messages", "1")
+    assert receive(site, AMY, "forwarded") == OK
+    run(site, command)
+    with site.smtp() as client:
+        refused = client.sendmail(STRANGER, [AMY, LIST, BEA], letter("both"))
+    assert {address: code for address, (code, _) in refused.items()} == {AMY: 452, LIST: 452}
+    assert (site.inbox(AMY), site.inbox(BEA)) == (["first"], ["both"])

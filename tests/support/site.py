@@ -14,7 +14,7 @@ import threading
 from support import logins
 from support.identity_provider import AUDIENCE, MockProvider
 from support.jmap import Jmap
-from support.posthouse import Server
+from support.posthouse import BINARY, Server
 from support.process import until
 
 DOMAIN = "example.org"
@@ -25,13 +25,15 @@ SLOW = "slow@example.net"  # the relay answers for it as `slow_reply` says
 
 
 class Relay(socketserver.ThreadingTCPServer):
-    """`received` has a (recipient, subject) for each copy, and `messages` a (sender, recipient, text)."""
+    """`received` has a (recipient, subject) for each copy, and `messages` a (sender, recipient, text).
+    `replies` has the reply to RCPT for single addresses."""
 
     daemon_threads = True
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), RelaySession)
         self.messages = []
+        self.replies = {}
         self.slow_reply = "451 4.3.0 later"
         threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
 
@@ -58,7 +60,7 @@ class RelaySession(socketserver.StreamRequestHandler):
                     sender, recipients = re.search("<(.*)>", line)[1], []
                 elif line.startswith("RCPT"):
                     address = re.search("<(.*)>", line)[1]
-                    reply = self.server.slow_reply if address == SLOW else reply
+                    reply = self.server.slow_reply if address == SLOW else self.server.replies.get(address, reply)
                     recipients += [address] if reply.startswith("2") else []
                 elif line.startswith("DATA"):
                     self.reply("354 go ahead")
@@ -82,7 +84,7 @@ def subject_of(message):
 class Site:
     """With a `twin`, that is a second server of the same store; otherwise it is the same server."""
 
-    def __init__(self, stack, settings=None, has_twin=False, protocols=("smtp",)):
+    def __init__(self, stack, settings=None, has_twin=False, protocols=("smtp",), binary=BINARY):
         self.stack = stack
         self.has_sentinel = False
         self.backups = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -96,9 +98,9 @@ class Site:
         oidc = {"issuer": self.provider.issuer, "audiences": [AUDIENCE], **settings.pop("oidc", {})}
         settings = {"compatibility_level": 1, "outbound": outbound, "auth": auth, "oidc": oidc,
                     "sandbox": {"directories": [str(self.backups)]}, **settings}
-        self.server = stack.enter_context(Server(settings, logins.listeners(*protocols)))
+        self.server = stack.enter_context(Server(settings, logins.listeners(*protocols), binary))
         self.server.domain_add(DOMAIN)
-        self.twin = stack.enter_context(Server(settings, logins.listeners("smtp"))) if has_twin else self.server
+        self.twin = stack.enter_context(Server(settings, logins.listeners("smtp"), binary)) if has_twin else self.server
 
     def run(self, *words, stdin=b""):
         return self.server.cli(*words, stdin=stdin, timeout=120).stdout.decode()

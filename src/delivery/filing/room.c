@@ -17,13 +17,44 @@ static const char full[] = "the account is over quota";
 
 /* ---- At RCPT ---- */
 
+/* Returns TARGETS as they will be after ph_forwarding_apply, if that withholds all outside copies whatever the message is. */
+static struct ph_targets with_withheld_forwards(struct ph_delivery *delivery, struct ph_targets targets)
+{
+    for (unsigned i = 0; i < targets.outside_count; i++) {
+        const struct ph_outside_target *outside = &targets.outside[i];
+        if (outside->is_routed || outside->forwarder.len == 0) {
+            return targets;
+        }
+        const enum ph_forwarding decision =
+            ph_forwarding_decide(delivery, outside->forwarder, outside->source, outside->address, false);
+        if (decision != PH_FORWARDING_SUSPENDED && decision != PH_FORWARDING_BANNED) {
+            return targets;
+        }
+    }
+    struct ph_targets kept = {.list =
+                                  ph_arena_alloc(&delivery->lookup, (targets.count + targets.outside_count) *
+                                                                        sizeof *targets.list)};
+    for (unsigned i = 0; i < targets.count + targets.outside_count; i++) {
+        const struct ph_bytes user =
+            i < targets.count ? targets.list[i].user : targets.outside[i - targets.count].forwarder;
+        if (kept.count == 0 || !ph_bytes_eq(kept.list[kept.count - 1].user, user)) {
+            kept.list[kept.count++] = (struct ph_target){user, PH_BYTES("INBOX")};
+        }
+    }
+    return kept;
+}
+
 int ph_delivery_look_for_room(struct ph_delivery *delivery, struct ph_bytes address,
                               struct ph_targets targets, struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = delivery->shared->options.mailboxes;
     const struct ph_usage usage = {1, delivery->expected_bytes > 0 ? delivery->expected_bytes : 1};
     int result = PH_OK;
-    if (!ph_quota_is_in_use(mailboxes) || (targets.outside_count > 0 && targets.owner.len == 0)) {
+    if (!ph_quota_is_in_use(mailboxes)) {
+        return PH_OK;
+    }
+    targets = targets.outside_count > 0 ? with_withheld_forwards(delivery, targets) : targets;
+    if (targets.outside_count > 0 && targets.owner.len == 0) {
         return PH_OK;
     }
     for (unsigned i = 0; i < targets.count; i++) {

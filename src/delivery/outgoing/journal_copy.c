@@ -106,15 +106,18 @@ static void add_line(struct journals *journals, struct ph_bytes destination,
     const struct journal *of_domain =
         via == NULL ? NULL : journal_of_domain(journals, via->owner, via->local);
     const struct journal *of_user = journal_of(journals, user, PH_BYTES(""));
-    const struct journal *of_holder = user.len > 0 ? of_user : journal_of(journals, user, holder);
+    /* The account of a local program has no domain. */
+    const struct ph_bytes author =
+        ph_domain_of(delivery->origin.account).len > 0 ? delivery->origin.account : delivery->sender;
+    const struct journal *of_holder = user.len > 0 && !ph_domains_are_apart(accounts, user, holder)
+                                          ? of_user
+                                          : journal_of(journals, PH_BYTES(""), holder);
     for (struct journal *journal = journals->first; journal != NULL; journal = journal->next) {
         const bool has_address = via != NULL && (journal == of_address || journal == of_domain);
         if (!journal->has_sender && !has_address && journal != of_user) {
             continue;
         }
-        const struct ph_bytes reader = has_address                        ? via->local
-                                       : delivery->origin.account.len > 0 ? delivery->origin.account
-                                                                          : delivery->sender;
+        const struct ph_bytes reader = has_address ? via->local : journal->has_sender ? author : user;
         if (journal == of_holder || !ph_domains_are_apart(accounts, reader, holder)) {
             put_line(journal, destination, how, via != NULL ? via->address : user);
         } else if (via != NULL && journal->hidden != via) {

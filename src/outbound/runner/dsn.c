@@ -219,10 +219,33 @@ static void put_header(const struct writer *writer)
     ph_buf_str(out, "This is a delivery status notification in MIME format.\r\n");
 }
 
+/* A redirect has no original recipient. */
+static const char *shown_address(const struct ph_dsn *dsn, const struct ph_dsn_entry *entry)
+{
+    const struct ph_queue_recipient *recipient = &dsn->message->recipients[entry->recipient];
+    const char *original = strchr(recipient->original, ';');
+    return !dsn->is_confidential ? recipient->address
+           : original != NULL    ? original + 1
+                                 : "undisclosed@forward.invalid";
+}
+
+/* A remote reply usually repeats the address. */
+static struct ph_queue_result shown_result(const struct ph_dsn *dsn, const struct ph_dsn_entry *entry)
+{
+    struct ph_queue_result result = *entry->result;
+    if (dsn->is_confidential) {
+        result.remote_host = "";
+        result.reply = "The recipient forwards mail to a private address.";
+        result.is_remote_reply = false;
+    }
+    return result;
+}
+
 static void explain_entry(const struct writer *writer, const struct ph_dsn_entry *entry)
 {
-    const struct ph_queue_result *result = entry->result;
-    put_field(writer, "\r\n  ", writer->dsn->message->recipients[entry->recipient].address);
+    const struct ph_queue_result shown = shown_result(writer->dsn, entry);
+    const struct ph_queue_result *result = &shown;
+    put_field(writer, "\r\n  ", shown_address(writer->dsn, entry));
     if (result->is_remote_reply && result->remote_host[0] != '\0') {
         ph_buf_str(writer->out, "    The server ");
         put_text(writer, result->remote_host);
@@ -271,13 +294,14 @@ static void put_explanation(const struct writer *writer)
 static void report_entry(const struct writer *writer, const struct ph_dsn_entry *entry)
 {
     const struct ph_queue_recipient *recipient = &writer->dsn->message->recipients[entry->recipient];
-    const struct ph_queue_result *result = entry->result;
+    const struct ph_queue_result shown = shown_result(writer->dsn, entry);
+    const struct ph_queue_result *result = &shown;
+    const char *address = shown_address(writer->dsn, entry);
     ph_buf_str(writer->out, "\r\n");
     if (recipient->original[0] != '\0') {
         put_field(writer, "Original-Recipient: ", recipient->original);
     }
-    put_field(writer, is_ascii(recipient->address) ? "Final-Recipient: rfc822; " : "Final-Recipient: utf-8; ",
-              recipient->address);
+    put_field(writer, is_ascii(address) ? "Final-Recipient: rfc822; " : "Final-Recipient: utf-8; ", address);
     put_field(writer, "Action: ", actions[entry->action].name);
     put_field(writer, "Status: ", result->status[0] != '\0' ? result->status : actions[entry->action].status);
     if (result->remote_host[0] != '\0') {

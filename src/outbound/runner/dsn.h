@@ -27,6 +27,8 @@ struct ph_dsn {
     struct ph_bytes original; /* the start of the content: as much as may be returned, or nothing */
     const struct ph_dsn_entry *entries;
     size_t entry_count; /* at least 1 */
+    bool
+        is_confidential; /* name only the original recipients, without remote hosts or replies (RFC 3464 section 4.2) */
 };
 
 /* Reports whether NOTIFY asks for ACTION. The caller also has to check that the sender is not empty. */

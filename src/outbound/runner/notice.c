@@ -3,8 +3,11 @@
  * Storing a DSN. It goes through the delivery layer like any message: into a local mailbox, or into the queue. Its
  * sender is empty, so it never causes another DSN (RFC 5321 section 4.5.5).
  */
+#include "account/address.h"
+#include "account/domain_settings.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/outgoing/sending.h"
+#include "delivery/outgoing/srs.h"
 #include "delivery/policy/rules.h"
 #include "outbound/runner/runner-private.h"
 
@@ -144,6 +147,19 @@ static bool send_one(struct ph_attempt *attempt, struct ph_dsn dsn)
     return result == PH_OK;
 }
 
+/* Reports whether an isolated owner has forwarded the message of another customer or of a stranger. */
+static bool is_confidential(const struct ph_runner_options *options, const struct ph_queue_message *message)
+{
+    const struct ph_bytes owner = ph_bytes_str(ph_queue_owner(message));
+    const struct ph_bytes sender = ph_bytes_str(message->sender);
+    struct ph_error ignored = {0};
+    if (ph_srs_is_address(sender)) {
+        return ph_domain_of(owner).len > 0 && ph_domain_is_isolated(options->accounts, ph_domain_of(owner));
+    }
+    return ph_domains_are_apart(options->accounts, owner, sender) &&
+           ph_deliveries_check_local(options->deliveries, message->sender, &ignored) != PH_ENOTFOUND;
+}
+
 bool ph_notice_send(struct ph_attempt *attempt, const struct ph_dsn_entry *entries, size_t count)
 {
     const struct ph_runner_options *options = &attempt->runner->options;
@@ -158,6 +174,7 @@ bool ph_notice_send(struct ph_attempt *attempt, const struct ph_dsn_entry *entri
         .original = ph_buf_view(&original),
         .entries = entries,
         .entry_count = count,
+        .is_confidential = is_confidential(options, attempt->message),
     };
     bool is_done = !awaits_original(&dsn, result);
     if (!is_done) {

@@ -2,6 +2,7 @@
 /*
  * What an operator sees of the runner: log events, the message history, and counters.
  */
+#include "account/domain_settings.h"
 #include "account/identity.h"
 #include "mailbox/history.h"
 #include "outbound/runner/runner-private.h"
@@ -72,8 +73,12 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
                              .trace = message->origin.trace[0] == '\0' ? NULL : message->origin.trace,
                              .message_id = message->origin.message_id};
     const struct ph_access server = {.is_administrator = true, .by = &by};
-    const char *owner = ph_queue_account(message);
-    const char *user = owner[0] != '\0' || message->user[0] != '\0' ? owner : message->sender;
+    /* The sender's history must not show where another customer's address leads. */
+    const bool is_senders =
+        message->user[0] == '\0' && ph_queue_account(message)[0] == '\0' &&
+        !ph_domains_are_apart(attempt->runner->options.accounts, ph_bytes_str(ph_queue_owner(message)),
+                              ph_bytes_str(message->sender));
+    const char *user = is_senders ? message->sender : ph_queue_account(message);
     const bool is_repeated =
         result == PH_RUNNER_DEFERRED &&
         attempt->recipients[outcome->recipient].last_reply == ph_report_hash_reply(&outcome->result);
