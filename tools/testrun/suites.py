@@ -81,6 +81,7 @@ STEPS = [
     Step("hostile:release", "ci", 110, slot=0),
     Step("drills:release", "ci", 70, "peers", slot=0),
     Step("recovery:release", "ci", 60, slot=3),
+    Step("isolation:release", "ci", 25),
     Step("compatibility:peers", "ci", 40, "peers", slot=1),
     Step("counts:release", "ci", 20, "peers"),
     Step("checks:sources", "ci", 70, "lint peers"),
