@@ -247,6 +247,7 @@ static int store_selected(struct request *request, bool is_removal)
 
 static struct ph_rule *posters_of(const struct request *request)
 {
+    assert(request->rules != NULL);
     return ph_rules_of(request->job.admin->accounts, PH_RULE_POSTER, request->rules->subject,
                        request->job.arena);
 }
