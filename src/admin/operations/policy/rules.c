@@ -5,6 +5,8 @@
  *
  * Removals and lists compare names, not terms, so they also find a rule whose user, group or domain is gone.
  */
+#include <assert.h>
+
 #include "admin/operations/policy/rules.h"
 
 #include "account/domain_settings.h"
