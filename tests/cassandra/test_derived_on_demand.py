@@ -113,5 +113,7 @@ def test_the_quota_check_after_a_large_deletion_reads_no_deleted_message(kept_ke
         account.server.restart()
         with Costs(account.server).of() as cost:
             account.deliver(message(0, 0))
-        assert cost.count < 50, cost.names
+        # How many pages the messages are spread over depends on their ids.
+        pages = sum(count for name, count in cost.names.items() if name.startswith("COUNT_PAGE_"))
+        assert cost.count - pages < 25 and pages < 50, cost.names
         assert json.loads(account.server.cli("--json", "quota", "show", account.user).stdout)[0]["messages"] == 12

@@ -5,9 +5,9 @@
  *
  * Removals and lists compare names, not terms, so they also find a rule whose user, group or domain is gone.
  */
-#include <assert.h>
-
 #include "admin/operations/policy/rules.h"
+
+#include <assert.h>
 
 #include "account/domain_settings.h"
 #include "admin/account/account_data.h"
