@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Who made a rule or a setting (docs/tasks/delegation.md). Each has a usual author, which is the site for almost all of them, so a
+ * The author of a rule or a setting (docs/tasks/delegation.md). Each has a usual author, which is the site for almost all of them, so a
  * site without customers stores nothing. Any other author is an account state that names the value which it was recorded for. If
  * the value is replaced in another way, such as by an earlier release or another datacenter, the usual author applies again.
  *

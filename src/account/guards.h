@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A guard is a state that an older release would ignore, to somebody's harm (PH_IS_GUARD in account/records.def). Storing one locks out
+ * A guard is a protective state that an older release would ignore (PH_IS_GUARD in account/records.def). Storing one locks out
  * the releases that do not know it (db/lock_out.h). During an upgrade that may be impossible. The state is then stored anyway, the
  * command warns, and `schema finalize` locks out. Threads: any.
  */
