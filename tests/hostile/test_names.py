@@ -26,7 +26,8 @@ NO_NAMES = ["", ".", "a.", ".a", "a..b", "a\nb", "a\x7fb", "\x85", "x" * 100000]
 def files(server):
     """The server's files, except those that it creates in the background."""
     found = {os.path.relpath(os.path.join(at, name), server.directory) for at, _, names in os.walk(server.directory) for name in names}
-    return {path for path in found if not re.fullmatch(r"data/(posthouse\.db-(wal|shm)|history/\d{4}-\d\d-\d\d\.jsonl)", path)}
+    background = r"data/(posthouse\.db-(wal|shm)|segment-mark.*|history/\d{4}-\d\d-\d\d\.jsonl)"
+    return {path for path in found if not re.fullmatch(background, path)}
 
 
 def mailbox(server, *words):
