@@ -82,8 +82,15 @@ def test_only_its_author_or_the_site_ends_a_restriction(site, acme, command, mak
     run(site.server, acme.fill(command))
     before = site.json("user", "show", acme.al)
     assert acme.ask(make, **body) < 300 and authors(site, acme.al) == ["site"]
-    assert acme.ask(undo, **undo_body) == acme.ask("DELETE /users/{al}") == acme.ask("POST /users/{al}/rename/cy@{domain}") == 403
+    assert acme.ask(undo, **undo_body) == 403
     assert site.json("user", "show", acme.al) == before
+    if command.startswith("quota"):
+        cy = f"cy@{acme.domain}"
+        assert acme.ask("POST /users/{al}/rename/cy@{domain}") < 300 and authors(site, cy) == ["site"]
+        assert acme.ask("DELETE /users/cy@{domain}") < 300
+    else:
+        assert acme.ask("DELETE /users/{al}") == acme.ask("POST /users/{al}/rename/cy@{domain}") == 403
+        assert site.json("user", "show", acme.al) == before
 
 
 def test_a_customer_adds_to_the_settings_of_a_user(site, acme):

@@ -153,15 +153,16 @@ int ph_account_check_own_settings(const struct ph_account_job *job)
     json_t *texts = json_object();
     int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < ph_record_kind_count; i++) {
-        result = ph_record_kinds[i].has_author ? read_texts(job, &ph_record_kinds[i], texts) : PH_OK;
+        const struct ph_record_kind *kind = &ph_record_kinds[i];
+        /* A quota limits the account's mail, which a new account at its address does not get. */
+        result = kind->has_author && kind->id != PH_RECORD_QUOTA ? read_texts(job, kind, texts) : PH_OK;
     }
     const char *name = NULL;
     json_t *text = NULL;
     json_object_foreach(texts, name, text)
     {
         const char *value = json_string_value(text);
-        /* The quota "none" restricts nothing. */
-        if (result == PH_OK && strcmp(value, "none") != 0 && binds(job, name, value, PH_AUTHOR_CUSTOMER)) {
+        if (result == PH_OK && binds(job, name, value, PH_AUTHOR_CUSTOMER)) {
             result = refuse(job, name, value);
         }
     }

@@ -19,7 +19,7 @@ int ph_account_claim_settings(const struct ph_account_job *job, int kind, json_t
 int ph_account_suspend(const struct ph_account_job *job, enum ph_rule_author caller) PH_MUST_USE;
 /* Returns the author of the setting NAME, which has the text VALUE. Does not block. */
 enum ph_rule_author ph_account_author(const struct ph_account_job *job, const char *name, const char *value);
-/* PH_EDENIED: the site made one of the user's settings. */
+/* PH_EDENIED: the site made one of the user's settings, other than a quota. */
 int ph_account_check_own_settings(const struct ph_account_job *job) PH_MUST_USE;
 
 /* Adds the member "authors" to the result of ph_account_show. */
