@@ -302,6 +302,7 @@ int ph_delivery_add_address(struct ph_delivery *delivery, struct ph_bytes addres
     rc = ph_delivery_resolve(delivery, address, may_relay, &resolved, &reason);
     rc = rc == PH_OK ? ph_owner_check_recipient(delivery, &resolved, &reason) : rc;
     rc = rc == PH_OK ? ph_access_check_envelope(delivery, &resolved, &reason) : rc;
+    rc = rc == PH_OK ? ph_owner_check_share(delivery, address, &resolved, &reason) : rc;
     if (rc == PH_OK && ph_delivery_has(delivery, PH_ORIGIN_METERED) && !ph_delivery_is_postponed(delivery)) {
         rc = ph_delivery_look_for_room(delivery, address, resolved.targets, &reason);
     }

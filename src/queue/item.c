@@ -77,6 +77,7 @@ void ph_queue_attach(struct ph_queue *queue, struct ph_queue_item *item)
 {
     ph_map_add(&queue->items, &item->node, ph_hash_uuid(&item->message.id));
     queue->bytes += item->message.size;
+    ph_queue_share_add(queue, &item->message);
     queue->held += item->is_held;
     queue->undeliverable_bytes += undeliverable_bytes(item);
     if (item->pending == 0) {
@@ -90,6 +91,7 @@ void ph_queue_detach(struct ph_queue *queue, struct ph_queue_item *item)
     ph_map_remove(&queue->items, &item->node);
     ph_map_add(&queue->detached, &item->node, ph_hash_uuid(&item->message.id));
     queue->bytes -= item->message.size;
+    ph_queue_share_remove(queue, &item->message);
     queue->held -= item->is_held;
     queue->undeliverable_bytes -= undeliverable_bytes(item);
     queue->taken -= item->is_taken;

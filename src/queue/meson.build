@@ -24,6 +24,7 @@ sources = files(
   'record.c',
   'replace.c',
   'schedule.c',
+  'share.c',
   'sqlite_journal.c',
   'writer.c',
 )

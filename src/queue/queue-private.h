@@ -79,6 +79,7 @@ struct ph_queue {
     uint64_t held;
     uint64_t bytes;
     uint64_t undeliverable_bytes;
+    struct ph_map shares; /* the bytes of each owner (share.c) */
     bool is_loaded;
 
     struct ph_heap writes; /* by the monotonic time from which they may start */
@@ -113,6 +114,11 @@ void ph_queue_item_set_result(struct ph_queue_item *item, const struct ph_queue_
 struct ph_queue_message ph_queue_item_state(const struct ph_queue_item *item);
 /* Describes the current state. The record is encoded into RECORD, unless the message is removed. */
 struct ph_journal_entry ph_queue_item_entry(const struct ph_queue_item *item, struct ph_buf *record);
+
+/* ---- share.c; these need the lock ---- */
+
+void ph_queue_share_add(struct ph_queue *queue, const struct ph_queue_message *message);
+void ph_queue_share_remove(struct ph_queue *queue, const struct ph_queue_message *message);
 
 /* ---- schedule.c ---- */
 

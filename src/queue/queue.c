@@ -75,6 +75,7 @@ void ph_queue_close(struct ph_queue **queue)
     }
     ph_map_fini(&closed->items, ph_queue_item_free);
     ph_map_fini(&closed->detached, ph_queue_item_free);
+    ph_map_fini(&closed->shares, free);
     ph_array_fini(&closed->fresh.nodes);
     ph_array_fini(&closed->retries.nodes);
     ph_array_fini(&closed->ages.nodes);

@@ -149,5 +149,7 @@ struct ph_queue_stats {
     uint64_t oldest_us;      /* since when the oldest message that is not held has been due; 0 for none */
 };
 void ph_queue_get_stats(struct ph_queue *queue, struct ph_queue_stats *out_stats);
+/* Returns the size of OWNER's messages (ph_queue_owner) on this server, from memory. Each counts as at least 4 KiB. */
+uint64_t ph_queue_owner_bytes(struct ph_queue *queue, struct ph_bytes owner);
 
 #endif

@@ -292,3 +292,19 @@ def test_a_full_user_whose_forward_is_withheld_defers_nobody_else(site, command)
         refused = client.sendmail(STRANGER, [AMY, LIST, BEA], letter("both"))
     assert {address: code for address, (code, _) in refused.items()} == {AMY: 452, LIST: 452}
     assert (site.inbox(AMY), site.inbox(BEA)) == (["first"], ["both"])
+
+
+def test_each_owner_has_a_share_of_the_queue():
+    with contextlib.ExitStack() as stack:
+        site = make_site(stack, outbound={"owner_bytes": 2 * 4096})
+        forward(site, AL, HOME)
+        group(site, LIST, SLOW)
+        run(site, f"policy set {AL} limit-per-day 1")
+        assert [submit(site, AL, [SLOW], "mine") for _ in range(3)] == [OK, OK, "451 4.3.1"]
+        assert [receive(site, LIST, "news") for _ in range(3)] == [OK, OK, "451 4.3.1"]
+        site.server.restart()
+        assert submit(site, AL, [HOME], "mine") == receive(site, LIST, "news") == "451 4.3.1"
+        assert receive(site, AL, "kept") == submit(site, AL, [AMY], "local") == submit(site, AMY, [PARTNER], "another user's") == OK
+        assert (site.inbox(AL), outside(site)) == (["kept"], [(PARTNER, "another user's")])
+        run(site, f"policy unset {AL} limit-per-day\nqueue delete --state held --yes")
+        assert submit(site, AL, [HOME], "again") == OK

@@ -266,6 +266,7 @@ static const struct {
     {3, "add_users_unclaimed", "false"},
     {3, "directories", ""},
     {3, "quota_percent", "300"},
+    {3, "owner_bytes", "2147483648"},
 };
 
 static bool has_limit(struct ph_config_document *document, const char *name)

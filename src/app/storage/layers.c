@@ -515,6 +515,7 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .sending.rand = &ph_rand_system,
         .sending.user_limit_per_hour = root->outbound.user_limit_per_hour,
         .sending.user_limit_per_day = root->outbound.user_limit_per_day,
+        .sending.owner_bytes = root->outbound.owner_bytes,
         .checks_from_header = root->smtp.check_from_header,
         .allows_any_sender = root->smtp.send_as_others,
         .tags_spam = offers_only_pop3(root),

@@ -27,7 +27,7 @@ static struct ph_targets with_withheld_forwards(struct ph_delivery *delivery, st
         }
         const enum ph_forwarding decision =
             ph_forwarding_decide(delivery, outside->forwarder, outside->source, outside->address, false);
-        if (decision != PH_FORWARDING_SUSPENDED && decision != PH_FORWARDING_BANNED) {
+        if (decision == PH_FORWARDING_ALLOWED || decision == PH_FORWARDING_SPAM) {
             return targets;
         }
     }

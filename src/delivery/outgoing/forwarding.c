@@ -19,6 +19,9 @@ enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_
         !ph_policy_may_forward(options->accounts, user, address, is_allowed, &delivery->lookup)) {
         return PH_FORWARDING_BANNED;
     }
+    if (ph_owner_has_used_share(delivery, user)) {
+        return PH_FORWARDING_QUEUE_SHARE;
+    }
     if (!ph_access_is_spam(delivery, user, source)) {
         return PH_FORWARDING_ALLOWED;
     }
@@ -31,10 +34,13 @@ enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_
 
 const char *ph_forwarding_reason(enum ph_forwarding decision)
 {
-    return decision == PH_FORWARDING_SPAM ? "spam is not forwarded (spam-forwarding)"
-           : decision == PH_FORWARDING_SUSPENDED
-               ? "the user or their domain is suspended"
-               : "forwarding to outside addresses is not allowed (outside-forwarding)";
+    static const char *const reasons[] = {
+        [PH_FORWARDING_ALLOWED] = "",
+        [PH_FORWARDING_SPAM] = "spam is not forwarded (spam-forwarding)",
+        [PH_FORWARDING_BANNED] = "forwarding to outside addresses is not allowed (outside-forwarding)",
+        [PH_FORWARDING_SUSPENDED] = "the user or their domain is suspended",
+        [PH_FORWARDING_QUEUE_SHARE] = "the user has too much mail in the queue (outbound.owner_bytes)"};
+    return reasons[decision];
 }
 
 /* The list has room for it. MARK is the `named_by` of the targets that it has. */

@@ -113,7 +113,8 @@ enum ph_forwarding {
     PH_FORWARDING_ALLOWED,
     PH_FORWARDING_SPAM,
     PH_FORWARDING_BANNED,
-    PH_FORWARDING_SUSPENDED
+    PH_FORWARDING_SUSPENDED,
+    PH_FORWARDING_QUEUE_SHARE
 };
 
 /* Decides whether mail may go on to the outside ADDRESS by a forward or a script of USER, or if that is empty, by the alias SOURCE. */

@@ -8,6 +8,7 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "delivery/policy/rules.h"
+#include "queue/queue.h"
 
 enum { MESSAGES_MAX = 16 };
 
@@ -37,6 +38,39 @@ struct ph_bytes ph_owner_of_target(const struct ph_delivery *delivery, struct ph
 bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes owner)
 {
     return owner.len > 0 && ph_user_is_blocked(delivery->shared->options.accounts, owner);
+}
+
+bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes owner)
+{
+    const struct ph_sending_options *sending = &delivery->shared->options.sending;
+    return sending->owner_bytes > 0 && sending->queue != NULL && delivery->outgoing.resumed == NULL &&
+           ph_queue_owner_bytes(sending->queue, owner) >= sending->owner_bytes;
+}
+
+/* A forward is withheld instead (forwarding.c). A report must leave, so that the mail that it is about can leave the queue. */
+int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address, const struct ph_resolved *resolved,
+                         struct ph_error *err)
+{
+    const struct ph_origin *origin = &delivery->origin;
+    if (delivery->shared->options.sending.owner_bytes == 0 || origin->entry == PH_ENTRY_REPORT ||
+        origin->entry == PH_ENTRY_JOURNAL) {
+        return PH_OK;
+    }
+    struct ph_bytes owner = origin->owner;
+    bool is_used = resolved->direct.len > 0 && ph_owner_has_used_share(delivery, owner);
+    for (unsigned i = 0; !is_used && i < resolved->targets.outside_count; i++) {
+        const struct ph_outside_target *target = &resolved->targets.outside[i];
+        owner = target->is_routed ? origin->owner
+                                  : ph_owner_of_target(delivery, origin->account, target->forwarder, target->source);
+        is_used = (target->is_routed || target->forwarder.len == 0) && ph_owner_has_used_share(delivery, owner);
+    }
+    if (!is_used) {
+        return PH_OK;
+    }
+    static const char reason[] = "too much mail of its owner is queued (outbound.owner_bytes)";
+    delivery->refusal = PH_REFUSAL_QUEUE_SHARE;
+    ph_outcome_refuse(delivery, address, resolved->targets.owner, reason);
+    return ph_fail(err, PH_EOVERQUOTA, "%s", reason);
 }
 
 int ph_owner_check_recipient(const struct ph_delivery *delivery, const struct ph_resolved *resolved,

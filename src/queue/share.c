@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How much of the queue each owner has. The site's own mail is not counted. */
+#include "base/mem.h"
+#include "queue/queue-private.h"
+
+enum { MESSAGE_BYTES_MIN = 4096 }; /* so that a limit also bounds the memory of many small messages */
+
+struct share {
+    struct ph_map_node node;
+    uint64_t bytes;
+    char owner[];
+};
+
+static bool has_owner(const void *item, const void *owner)
+{
+    return ph_bytes_eq(ph_bytes_str(((const struct share *)item)->owner), *(const struct ph_bytes *)owner);
+}
+
+static struct share *find(const struct ph_queue *queue, struct ph_bytes owner)
+{
+    return ph_map_find(&queue->shares, ph_hash_bytes(owner), has_owner, &owner);
+}
+
+static uint64_t weight_of(const struct ph_queue_message *message)
+{
+    return message->size > MESSAGE_BYTES_MIN ? message->size : MESSAGE_BYTES_MIN;
+}
+
+void ph_queue_share_add(struct ph_queue *queue, const struct ph_queue_message *message)
+{
+    const struct ph_bytes owner = ph_bytes_str(ph_queue_owner(message));
+    if (owner.len == 0) {
+        return;
+    }
+    struct share *share = find(queue, owner);
+    if (share == NULL) {
+        share = ph_zalloc(sizeof *share + owner.len + 1);
+        memcpy(share->owner, owner.ptr, owner.len);
+        ph_map_add(&queue->shares, &share->node, ph_hash_bytes(owner));
+    }
+    share->bytes += weight_of(message);
+}
+
+void ph_queue_share_remove(struct ph_queue *queue, const struct ph_queue_message *message)
+{
+    struct share *share = find(queue, ph_bytes_str(ph_queue_owner(message)));
+    if (share == NULL) {
+        return;
+    }
+    share->bytes -= weight_of(message);
+    if (share->bytes == 0) {
+        ph_map_remove(&queue->shares, &share->node);
+        free(share);
+    }
+}
+
+uint64_t ph_queue_owner_bytes(struct ph_queue *queue, struct ph_bytes owner)
+{
+    pthread_mutex_lock(&queue->lock);
+    const struct share *share = find(queue, owner);
+    const uint64_t bytes = share == NULL ? 0 : share->bytes;
+    pthread_mutex_unlock(&queue->lock);
+    return bytes;
+}
