@@ -12,6 +12,24 @@ groups:
           summary: "{{ $labels.instance }} is not responding"
           action: "Check `systemctl status posthouse` and the log. Senders queue their mail and retry"
 
+      # ---- The server's record of problems (docs/reference/problems.md). The later rules add rates, trends and higher severities ----
+
+      - alert: PosthouseProblemCritical
+        expr: posthouse_problems{severity="critical"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a critical problem of the kind {{ $labels.kind }}"
+          action: "`posthouse attention` gives the cause and the remedy"
+
+      - alert: PosthouseProblem
+        expr: posthouse_problems{severity="warning"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} problems of the kind {{ $labels.kind }}"
+          action: "`posthouse attention` gives the cause and the remedy"
+
       # ---- Mail ----
 
       - alert: PosthouseDeliveriesDeferred
@@ -42,14 +60,6 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value }} messages in its outbound queue"
           action: "Run `posthouse queue list` to see who sends them and what the remote servers reply"
 
-      - alert: PosthouseOutboundQueueOld
-        expr: posthouse_outbound_oldest_age_seconds > 6 * 3600
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "A message on {{ $labels.instance }} has been queued for {{ $value | humanizeDuration }}"
-          action: "Run `posthouse queue list --state deferred` to see the last remote replies"
-
       # It lasts while mail is held, for up to a day after the last message that exceeded a limit.
       - alert: PosthouseSendingLimitExceeded
         expr: |
@@ -61,14 +71,6 @@ groups:
           summary: "{{ $labels.instance }} holds mail because a sender exceeded a sending limit"
           action: "The account may be compromised. Run `posthouse queue list --state held`, then `queue release` or `queue delete` with --user"
 
-      - alert: PosthouseOutboundMailHeld
-        expr: posthouse_outbound_messages{state="held"} > 0
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} messages on hold"
-          action: "Held mail is not sent. Run `posthouse queue list --state held`, then release or delete it"
-
       - alert: PosthouseUndeliverableMailNotHeld
         expr: |
           increase(posthouse_outbound_notifications_total{type="unheld"}[1h]) > 0
@@ -77,14 +79,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not hold failed mail, which is lost unless its bounce arrives"
           action: "Run `posthouse queue list --state undeliverable`, then release or delete mail, or raise `outbound.undeliverable_bytes`"
-
-      - alert: PosthouseJobFails
-        expr: posthouse_job_failing > 0
-        for: 30m
-        labels: {severity: warning}
-        annotations:
-          summary: "The background job {{ $labels.name }} on {{ $labels.instance }} is failing"
-          action: "Run `posthouse status`, which shows the job's last error"
 
       # ---- Users ----
 
@@ -112,31 +106,7 @@ groups:
           summary: "{{ $labels.instance }} refuses connections"
           action: "limits.connections or limits.connections_per_address was reached. `refused` events in the log show which"
 
-      # The label is the name of the mirror's token on the primary, and "local" on the mirror.
-      - alert: PosthouseMirrorBehind
-        expr: posthouse_mirror_lag_seconds > 300
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "The mirror {{ $labels.mirror }} of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
-          action: "Run `posthouse mirror status` on the mirror. If it no longer exists, revoke its token on the primary"
-
-      - alert: PosthouseCertificateExpires
-        expr: posthouse_certificate_expires_timestamp_seconds - time() < 14 * 86400
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          action: "`posthouse health` shows which certificate. Renew it, then run `systemctl reload posthouse`"
-
       # ---- The store ----
-
-      - alert: PosthouseStoreBroken
-        expr: posthouse_store_broken == 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} refuses mail because it could not sync content to disk"
-          action: "Check the disk, then restart the server"
 
       - alert: PosthouseDiskFull
         expr: posthouse_disk_free_bytes / posthouse_disk_size_bytes < 0.02
@@ -156,14 +126,6 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within four days"
           action: "Free or add space, or set quotas. `posthouse quota show` lists usage per user"
 
-      - alert: PosthouseDiskHeld
-        expr: posthouse_legal_hold_bytes > posthouse_disk_free_bytes
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "Legal holds keep more deleted mail on {{ $labels.instance }} than its disk has free"
-          action: "Add space, or end a hold. `posthouse attention` names the account with the most held mail"
-
       - alert: PosthouseSegmentsAway
         expr: posthouse_segments{state="away"} > 0
         for: 1m
@@ -171,22 +133,6 @@ groups:
         annotations:
           summary: "{{ $value }} segment files are missing on {{ $labels.instance }}"
           action: "`segment-away` events in the log name the files. Check that their file system is mounted"
-
-      - alert: PosthouseSegmentsDamaged
-        expr: posthouse_segments{state="kept"} > 0
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $value }} segment files are damaged on {{ $labels.instance }}"
-          action: "`posthouse check --full` lists the affected messages. Restore them from a backup"
-
-      - alert: PosthouseWritesWait
-        expr: posthouse_queue_length{queue="writes"} > 2000
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $value }} store writes are queued on {{ $labels.instance }}"
-          action: "The store cannot keep up with the load. Check the disk or Cassandra"
 
       - alert: PosthouseStatementsFail
         expr: |
@@ -198,15 +144,6 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the store statements on {{ $labels.instance }} fail"
           action: "`posthouse status` lists failures per statement. `trouble` events in the log give the cause"
 
-      - alert: PosthouseStoreUnchecked
-        expr: |
-          time() - max by (task) (posthouse_looked_at_since_timestamp_seconds) > 21 * 86400
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "`{{ $labels.task }}` has not completed a scrub for {{ $value | humanizeDuration }}"
-          action: "`posthouse task list` shows the result of the last run. The scrub should run every `scrub.days` days"
-
       - alert: PosthouseStoreDisagrees
         expr: |
           max by (task) (posthouse_task_findings{task=~"check|fix-pop3-inconsistencies|solve-.*|recompute-counters"}) > 0
@@ -214,22 +151,6 @@ groups:
         annotations:
           summary: "`{{ $labels.task }}` found {{ $value }} inconsistencies in the store"
           action: "`posthouse task list` and `posthouse task show` show the findings and repairs. The alert clears when a later run finds nothing"
-
-      # A site that has never made a backup has neither metric.
-      - alert: PosthouseBackupOld
-        expr: time() - posthouse_backup_last_success_timestamp_seconds > 2 * 86400
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "The last successful backup of {{ $labels.instance }} ended {{ $value | humanizeDuration }} ago"
-          action: "Check `systemctl status posthouse-backup.timer posthouse-backup.service`"
-
-      - alert: PosthouseBackupFailed
-        expr: posthouse_backup_last_failure_timestamp_seconds
-        labels: {severity: warning}
-        annotations:
-          summary: "The last backup of {{ $labels.instance }} failed"
-          action: "`posthouse doctor` gives the cause. The alert clears after a successful backup"
 
       # ---- Cassandra ----
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 
 main_source = files('main.c')
-docs_source = files('cli/help/docs.c', 'cli/help/docs_completion.c', 'cli/help/docs_store.c') # prints the tables for tools/generate-docs
+docs_source = files('cli/help/docs.c', 'cli/help/docs_completion.c', 'cli/help/docs_problems.c', 'cli/help/docs_store.c') # prints the tables for tools/generate-docs
 sources = files(
   'cli/backup/command.c',
   'cli/backup/copy.c',

@@ -7,6 +7,7 @@
 
 #include "base/calendar.h"
 #include "base/digits.h"
+#include "base/log_rules.h"
 #include "base/utf8.h"
 
 enum {
@@ -173,6 +174,9 @@ static bool is_bare(struct ph_bytes value)
 
 void ph_log_bytes(struct ph_log_line *line, const char *key, struct ph_bytes value)
 {
+    if (line->log != NULL && line->rule != NULL) {
+        ph_log_rule_note(line, key, value);
+    }
     if (!begin_field(line, key)) {
         return;
     }
@@ -225,10 +229,13 @@ void ph_log_begin(struct ph_log_line *line, const struct ph_log *log, enum ph_lo
                   const char *event)
 {
     line->len = 0;
-    line->log = ph_log_is_on(log, level) ? log : NULL;
+    line->rule = level >= PH_LOG_WARNING && log->problems != NULL ? ph_log_rule_of(level, event) : NULL;
+    line->is_muted = !ph_log_is_on(log, level);
+    line->log = line->is_muted && line->rule == NULL ? NULL : log;
     if (line->log == NULL) {
         return;
     }
+    line->subject[0] = line->reason[0] = '\0';
     bool is_json = log->format == PH_LOG_JSON;
     if (log->is_journal) {
         const char prefix[3] = {'<', levels[level].priority, '>'};
@@ -255,8 +262,11 @@ void ph_log_end(struct ph_log_line *line)
         line->text[line->len++] = '}';
     }
     line->text[line->len++] = '\n';
+    if (line->rule != NULL) {
+        ph_log_rule_apply(line);
+    }
     /* A log that cannot be written has nobody to be told to. */
-    ssize_t written = write(line->log->fd, line->text, line->len);
+    ssize_t written = line->is_muted ? 0 : write(line->log->fd, line->text, line->len);
     (void)written;
     line->log = NULL;
 }

@@ -13,7 +13,7 @@
  * PH_LOG_LINE_BYTES; a field that finds no room is left out whole. Lines are ASCII: what is not stands as JSON's
  * escapes, in both formats, an octet that is no UTF-8 as if it were Latin-1, and NUL as U+FFFD.
  * Never log a password, a SASL message or a body.
- * Below the log's level everything is a no-op. Threads: any. A line belongs to one thread and lives on its stack.
+ * Below the log's level nothing is written. Threads: any. A line belongs to one thread and lives on its stack.
  * On journald's standard error stream ($JOURNAL_STREAM) a line starts with its <priority> and has no time.
  */
 #ifndef PH_BASE_LOG_H
@@ -28,7 +28,9 @@ enum ph_log_format { PH_LOG_KV, PH_LOG_JSON };
 
 enum { PH_LOG_LINE_BYTES = 2048 };
 
+struct ph_log_rule;
 struct ph_periodics;
+struct ph_problems;
 
 struct ph_log {
     int fd; /* borrowed */
@@ -37,12 +39,17 @@ struct ph_log {
     bool is_journal;
     unsigned trace_one_in; /* commands, of which one has its spans in the log; 0: none. base/span.h */
     const struct ph_clock *clock;
-    struct ph_periodics *jobs; /* lists the background jobs that log here (base/periodic.h); may be NULL */
+    struct ph_periodics *jobs;    /* lists the background jobs that log here (base/periodic.h); may be NULL */
+    struct ph_problems *problems; /* base/problems.h; may be NULL */
 };
 
 struct ph_log_line {
     const struct ph_log *log; /* NULL for a line below the level */
     size_t len;
+    const struct ph_log_rule *rule; /* base/log_rules.h; if it is NULL, the next three are not set */
+    bool is_muted;                  /* it is below the level, and only the rule applies */
+    char subject[128];
+    char reason[384];
     char text[PH_LOG_LINE_BYTES];
 };
 

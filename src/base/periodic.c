@@ -22,6 +22,7 @@ struct ph_periodic {
     struct ph_cond changed;
     bool is_started;
     uint64_t due_us;
+    uint64_t start_us; /* of the present run, or 0 */
     struct ph_periodic_status status;
 };
 
@@ -76,9 +77,11 @@ static void thread_main(void *arg)
         struct ph_error err = {0};
         job->due_us = PH_NEVER;
         job->has_next = false;
+        job->start_us = start_us;
         pthread_mutex_unlock(&job->lock);
         const int result = job->options.run(job->options.ctx, &err);
         pthread_mutex_lock(&job->lock);
+        job->start_us = 0;
         record(&job->status, result, &err, ph_now_us() - start_us);
         advance(job, job->has_next ? job->next_us : after_interval(job));
     }
@@ -208,6 +211,7 @@ static void merge(struct ph_periodic_status *sum, const struct ph_periodic_statu
     sum->runs += one->runs;
     sum->failures += one->failures;
     sum->is_failing = sum->is_failing || one->is_failing;
+    sum->running_us = one->running_us > sum->running_us ? one->running_us : sum->running_us;
     if (one->last_run_us > sum->last_run_us) {
         sum->last_run_us = one->last_run_us;
         sum->last_duration_us = one->last_duration_us;
@@ -232,6 +236,7 @@ struct ph_periodic_status *ph_periodics_list(struct ph_periodics *jobs, size_t *
                 at++;
             }
             pthread_mutex_lock(&job->lock);
+            job->status.running_us = job->start_us == 0 ? 0 : ph_now_us() - job->start_us;
             if (at < list.count && strcmp(list.items[at].name, job->options.name) == 0) {
                 merge(&list.items[at], &job->status);
             } else if (job->is_started) {

@@ -68,6 +68,7 @@ struct ph_periodic_status {
     uint64_t last_success_us;
     uint64_t last_error_us;
     struct ph_error last_error;
+    uint64_t running_us; /* how long the present run has lasted; 0: none is in progress */
 };
 
 struct ph_periodics *ph_periodics_new(void);

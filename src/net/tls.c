@@ -180,23 +180,62 @@ void ph_tls_context_unref(struct ph_tls_context **tls_ptr)
     free(tls);
 }
 
-int64_t ph_tls_context_expires(const struct ph_tls_context *tls, char out_name[PH_TLS_NAME_MAX])
+static int64_t unix_time_of(const ASN1_TIME *time)
+{
+    struct tm parts;
+    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : INT64_MAX;
+}
+
+bool ph_certificate_is_overdue(const X509 *certificate, int64_t now_s)
+{
+    enum { WARNING_MAX_S = 14 * 86400 };
+    const int64_t start_s = unix_time_of(X509_get0_notBefore(certificate));
+    const int64_t end_s = unix_time_of(X509_get0_notAfter(certificate));
+    if (end_s == INT64_MAX || now_s >= end_s) {
+        return end_s != INT64_MAX;
+    }
+    return end_s - now_s < WARNING_MAX_S && (start_s == INT64_MAX || end_s - now_s < (end_s - start_s) / 6);
+}
+
+/* Writes the common name, or else the first DNS name. */
+static void name_certificate(const X509 *certificate, unsigned number, char out_name[PH_TLS_NAME_MAX])
+{
+    if (X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, out_name,
+                                  PH_TLS_NAME_MAX) > 0) {
+        return;
+    }
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    (void)snprintf(out_name, PH_TLS_NAME_MAX, "number %u", number);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        if (name->type == GEN_DNS) {
+            (void)snprintf(out_name, PH_TLS_NAME_MAX, "%.*s", ASN1_STRING_length(name->d.dNSName),
+                           (const char *)ASN1_STRING_get0_data(name->d.dNSName));
+            break;
+        }
+    }
+    GENERAL_NAMES_free(names);
+}
+
+int64_t ph_tls_context_overdue(const struct ph_tls_context *tls, int64_t now_s,
+                               char out_name[PH_TLS_NAME_MAX])
 {
     int64_t first = INT64_MAX;
     out_name[0] = '\0';
     for (unsigned i = 0; i < tls->count; i++) {
         const X509 *certificate = SSL_CTX_get0_certificate(tls->contexts[i]);
-        struct tm end;
-        if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1 || timegm(&end) >= first) {
-            continue;
-        }
-        first = timegm(&end);
-        if (X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, out_name,
-                                      PH_TLS_NAME_MAX) < 0) {
-            snprintf(out_name, PH_TLS_NAME_MAX, "number %u", i + 1); /* it has alternative names alone */
+        const int64_t end_s = unix_time_of(X509_get0_notAfter(certificate));
+        if (end_s < first && ph_certificate_is_overdue(certificate, now_s)) {
+            first = end_s;
+            name_certificate(certificate, i + 1, out_name);
         }
     }
     return first;
+}
+
+int64_t ph_tls_context_expires(const struct ph_tls_context *tls, char out_name[PH_TLS_NAME_MAX])
+{
+    return ph_tls_context_overdue(tls, INT64_MAX, out_name);
 }
 
 /* OpenSSL has no call that takes a key from a session, but to give a key a type empties it. */

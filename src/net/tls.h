@@ -44,6 +44,11 @@ int ph_tls_use_certificate(SSL_CTX *context, const struct ph_tls_certificate *fi
 /* Unix time at which the first of the certificates expires, and the host that it names (cut where it is longer). */
 enum { PH_TLS_NAME_MAX = 128 };
 int64_t ph_tls_context_expires(const struct ph_tls_context *tls, char out_name[PH_TLS_NAME_MAX]);
+/* The same among the certificates whose renewal is overdue at NOW_S. Returns INT64_MAX if there is none. */
+int64_t ph_tls_context_overdue(const struct ph_tls_context *tls, int64_t now_s,
+                               char out_name[PH_TLS_NAME_MAX]);
+/* Reports whether CERTIFICATE is in the last sixth of its lifetime, and in its last 14 days. ACME clients renew at a third or earlier. */
+bool ph_certificate_is_overdue(const X509 *certificate, int64_t now_s);
 
 /* A server-side SSL with nothing attached; NULL when out of memory. The caller frees it. */
 SSL *ph_tls_session_new(struct ph_tls_context *tls);

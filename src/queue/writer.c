@@ -10,6 +10,7 @@
  * The writer thread only starts writes that had to wait for a time: those, and retries.
  */
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 #include "queue/queue-private.h"
 
@@ -161,6 +162,8 @@ static void complete(struct ph_plan *plan, int result, void *ctx)
 
     if (complains) {
         ph_queue_log_error(queue, "queue-write-failed", &write->entry.id, &plan->error);
+    } else if (result == PH_OK) {
+        ph_problem_clear(queue->options.log, PH_PROBLEM_QUEUE_WRITES, NULL);
     }
     ph_buf_fini(&write->record);
     ph_arena_fini(&write->arena);

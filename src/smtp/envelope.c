@@ -148,7 +148,7 @@ enum ph_smtp_reply ph_smtp_recipient_reply(const struct ph_delivery *delivery, i
                                                  [PH_REFUSAL_SENDER] = PH_SMTP_REPLY_NOT_YOUR_ADDRESS,
                                                  [PH_REFUSAL_BLOCKED] = PH_SMTP_REPLY_BLOCKED,
                                                  [PH_REFUSAL_POSTER] = PH_SMTP_REPLY_NO_POSTER,
-[PH_REFUSAL_QUEUE_SHARE] = PH_SMTP_REPLY_QUEUE_SHARE};
+                                                 [PH_REFUSAL_QUEUE_SHARE] = PH_SMTP_REPLY_QUEUE_SHARE};
     const enum ph_refusal refusal = ph_delivery_refusal(delivery);
     return refusal == PH_REFUSAL_NONE ? ph_smtp_reply_of(PH_SMTP_AT_RECIPIENT, class) : replies[refusal];
 }

@@ -26,7 +26,7 @@
     X(TOO_MANY_ERRORS, 421, "4.7.0", "Too many errors, closing the connection")                             \
     X(STORE_TROUBLE, 451, "4.3.0", "Cannot store mail now, try again later")                                \
     X(LOOKUP_TROUBLE, 451, "4.3.0", "Cannot look up addresses now, try again later")                        \
-    X(QUEUE_SHARE, 451, "4.3.1", "Too much mail of this account or domain is queued, try again later") \
+    X(QUEUE_SHARE, 451, "4.3.1", "Too much mail of this account or domain is queued, try again later")      \
     X(SENDING_OFF, 451, "4.3.5",                                                                            \
       "This address forwards to another server, but sending is off (outbound.mode)")                        \
     X(MAILBOX_FULL, 452, "4.2.2", "The mailbox is full; try again later")                                   \

@@ -89,7 +89,8 @@ def test_the_http_listener_has_no_logins(offline):
 
 
 def test_certificates(offline):
-    certificate, key = offline.authority.issue("elsewhere.example.net", alternatives=("DNS:elsewhere.example.net",), days=3)
+    certificate, key = offline.authority.issue("elsewhere.example.net", alternatives=("DNS:elsewhere.example.net",), days=3,
+                                               age_days=87)
     key.chmod(0o644)
     offline.config["tls"]["certificates"] = [{"certificate": str(certificate), "key": str(key)}]
     offline.write_config()

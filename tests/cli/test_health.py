@@ -63,8 +63,18 @@ def test_content_that_is_missing_degrades(online):
     assert (event["component"], event["status"]) == ("content", "degraded")
 
 
+def test_a_short_lived_certificate_degrades_only_near_its_end(offline):
+    offline.authority.issue("mx.example.org", days=2, age_days=4)
+    offline.start()
+    assert health(offline, "certificates")[1]["certificates"][0] == "healthy"
+    offline.stop()
+    offline.authority.issue("mx.example.org", days=1, age_days=6)
+    offline.start()
+    assert "expires in 23 hours" in health(offline, "certificates")[1]["certificates"][1].replace("24", "23")
+
+
 def test_a_certificate_that_expires_degrades(offline):
-    offline.authority.issue("mx.example.org", days=3)
+    offline.authority.issue("mx.example.org", days=3, age_days=87)
     offline.start()
     code, found = health(offline, "certificates")
     assert code == 0

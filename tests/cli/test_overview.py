@@ -119,7 +119,7 @@ def test_attention_checks_the_dns_in_the_background(server: Any, names: Any) -> 
 
 
 def test_attention_has_failed_backups_and_health_checks(server: Any) -> None:
-    server.authority.issue(HOST, days=3)
+    server.authority.issue(HOST, days=3, age_days=87)
     server.cli("reload")
     server.cli("backup", server.data_dir / "copies")
     assert server.code("backup", server.data_dir / "copies") != 0

@@ -5,6 +5,7 @@ import copy
 import functools
 import pathlib
 import tempfile
+import time
 
 from support.process import run
 
@@ -23,8 +24,8 @@ class Authority:
             "-days", "30", "-subj", "/CN=Posthouse test authority", "-addext", "keyUsage=critical,keyCertSign,cRLSign",
             "-keyout", self.key, "-out", self.certificate)
 
-    def issue(self, name="mx.example.org", alternatives=NAMES, algorithm="ec", days=30):
-        """(certificate, key): PEM files for a server of this name."""
+    def issue(self, name="mx.example.org", alternatives=NAMES, algorithm="ec", days=30, age_days=0):
+        """(certificate, key): PEM files for a server of this name. It became valid `age_days` ago, and ends in `days`."""
         certificate, key = self.directory / f"{name}.pem", self.directory / f"{name}.key"
         request, extensions = self.directory / f"{name}.csr", self.directory / f"{name}.ext"
         extensions.write_text(
@@ -33,9 +34,23 @@ class Authority:
         kind = ["ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"] if algorithm == "ec" else ["rsa:2048"]
         run("openssl", "req", "-new", "-newkey", *kind, "-nodes", "-subj", f"/CN={name}",
             "-keyout", key, "-out", request)
+        if age_days:
+            self.sign_backdated(request, extensions, certificate, days, age_days)
+            return certificate, key
         run("openssl", "x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.key,
             "-CAcreateserial", "-days", str(days), "-extfile", extensions, "-out", certificate)
         return certificate, key
+
+    def sign_backdated(self, request, extensions, certificate, days, age_days):
+        """Only `openssl ca` can set the start date."""
+        start = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() - age_days * 86400))
+        with tempfile.TemporaryDirectory() as directory:
+            pathlib.Path(directory, "index").touch()
+            config = pathlib.Path(directory, "ca.cnf")
+            config.write_text(f"[ca]\ndefault_ca=own\n[own]\ndatabase={directory}/index\nnew_certs_dir={directory}\nrand_serial=yes\n"
+                              f"serial={directory}/serial\ndefault_md=sha256\npolicy=any\n[any]\ncommonName=optional\n")
+            run("openssl", "ca", "-batch", "-notext", "-config", config, "-cert", self.certificate, "-keyfile", self.key, "-in", request,
+                "-startdate", start, "-days", str(days), "-extfile", extensions, "-out", certificate)
 
 
 @functools.cache

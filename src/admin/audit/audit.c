@@ -13,6 +13,7 @@
 #include "base/future.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "store/audit_record.h"
 
 enum { BATCHES_MAX = 16, BATCH_MS = 60000, PASSWD_BYTES = 4096 };
@@ -227,6 +228,7 @@ static void log_record(const struct ph_admin *admin, const struct ph_audit_entry
                                        "type", "operation", "target",    "result", "task"};
     struct ph_log_line line;
     if (entry->failure.code == PH_OK) {
+        ph_problem_clear(admin->log, PH_PROBLEM_AUDIT, NULL);
         ph_log_begin(&line, admin->log, PH_LOG_INFO, "audit");
     } else {
         ph_log_begin(&line, admin->log, PH_LOG_WARNING, "audit-not-stored");

@@ -8,10 +8,11 @@
 #include <stdbool.h>
 
 #include "admin/health/health.h"
+#include "base/problems.h"
 
 struct ph_health_check {
-    const char *component;
-    bool may_block; /* it waits for a disk or for another machine */
+    enum ph_problem_id problem; /* its name is that of the component */
+    bool may_block;             /* it waits for a disk or for another machine */
     /* FINDING says healthy before. */
     void (*run)(const struct ph_health_options *options, struct ph_health_finding *finding);
     bool (*is_for)(const struct ph_health_options *options); /* NULL: for every server */

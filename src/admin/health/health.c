@@ -14,6 +14,7 @@
 #include "admin/operations/operations.h"
 #include "base/jobs.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 
 enum { KEEP_MS = 1000, PATIENCE_MS = 5000 };
@@ -51,9 +52,53 @@ const char *ph_health_status_name(enum ph_health_status status)
     return names[status];
 }
 
+static const char *component_of(const struct look *look)
+{
+    return ph_problem_kinds[look->check->problem].name;
+}
+
+static void record(const struct look *look, const struct ph_health_finding *finding)
+{
+    const struct ph_admin *admin = look->health->options.admin;
+    char text[sizeof finding->cause + 32];
+    if (finding->status == PH_HEALTHY) {
+        ph_problem_clear(admin->log, look->check->problem, NULL);
+        return;
+    }
+    (void)snprintf(text, sizeof text, "%s: %s", finding->component, finding->cause);
+    struct ph_problem problem = {look->check->problem, text,
+                                 .severity = finding->status == PH_UNHEALTHY ? PH_SEVERITY_CRITICAL
+                                                                             : PH_SEVERITY_WARNING};
+    if (problem.id == PH_PROBLEM_CERTIFICATES && admin->acme != NULL) {
+        problem.command = "posthouse certificate list";
+        problem.page = "#/certificates";
+    }
+    ph_problem_raise(admin->log, &problem);
+}
+
+/* Degrades the healthy FINDINGS by the problems that other code has reported for their components. */
+static void add_reported(const struct ph_log *log, struct ph_health_finding *findings, unsigned count)
+{
+    struct ph_arena arena;
+    size_t problem_count = 0;
+    ph_arena_init(&arena, 0);
+    const struct ph_problem *problems = ph_problems_list(log, &arena, &problem_count);
+    for (size_t i = 0; i < problem_count; i++) {
+        const char *component = ph_problem_kinds[problems[i].id].component;
+        for (unsigned k = 0; component != NULL && k < count; k++) {
+            if (findings[k].status == PH_HEALTHY && strcmp(findings[k].component, component) == 0) {
+                findings[k].status = PH_DEGRADED;
+                (void)snprintf(findings[k].cause, sizeof findings[k].cause, "%s", problems[i].text);
+            }
+        }
+    }
+    ph_arena_fini(&arena);
+}
+
 /* The log has each change once, however often it is asked. */
 static void log_change(struct look *look, const struct ph_health_finding *finding)
 {
+    record(look, finding);
     if (finding->status == look->logged) {
         return;
     }
@@ -71,7 +116,7 @@ static void run(struct ph_job *job)
 {
     struct look *look = (struct look *)(void *)job;
     struct ph_health *health = look->health;
-    struct ph_health_finding finding = {.component = look->check->component};
+    struct ph_health_finding finding = {.component = component_of(look)};
     look->check->run(&health->options, &finding);
     pthread_mutex_lock(&health->lock);
     look->last = finding;
@@ -121,7 +166,7 @@ static struct ph_health_finding finding_of_locked(struct look *look)
     if (look->check->is_optional && (!look->is_known || look->last.is_absent)) {
         return (struct ph_health_finding){.is_absent = true};
     }
-    struct ph_health_finding finding = {.component = look->check->component, .status = PH_UNHEALTHY};
+    struct ph_health_finding finding = {.component = component_of(look), .status = PH_UNHEALTHY};
     snprintf(finding.cause, sizeof finding.cause, "no response for %llu s",
              (unsigned long long)(now_ms(look->health) - look->began_ms) / 1000U);
     log_change(look, &finding);
@@ -134,7 +179,7 @@ unsigned ph_health_look(struct ph_health *health, const char *component,
     struct look *wanted[PH_HEALTH_MAX];
     unsigned count = 0;
     for (unsigned i = 0; i < health->count; i++) {
-        if (component == NULL || strcmp(component, health->looks[i].check->component) == 0) {
+        if (component == NULL || strcmp(component, component_of(&health->looks[i])) == 0) {
             wanted[count++] = &health->looks[i];
         }
     }
@@ -149,6 +194,7 @@ unsigned ph_health_look(struct ph_health *health, const char *component,
         found += out_findings[found].is_absent ? 0 : 1;
     }
     pthread_mutex_unlock(&health->lock);
+    add_reported(health->options.admin->log, out_findings, found);
     return found;
 }
 

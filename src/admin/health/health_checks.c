@@ -25,7 +25,6 @@
 
 enum {
     PLANS_WAITING_MANY = 2000, /* some commits of as many as one takes */
-    CERTIFICATE_DAYS = 14,     /* who renews by himself has done it by then */
     DISK_PERCENT = 10,
     INODES_FEW = 10000,
 };
@@ -133,8 +132,9 @@ void ph_health_disk(const char *directory, uint64_t message_max_bytes, struct ph
     uint64_t few = total / 100 * DISK_PERCENT < DISK_OCTETS ? total / 100 * DISK_PERCENT : DISK_OCTETS;
     bool counts_inodes = info.f_files > 0; /* some file systems make them as they need them */
     if (left < DISK_RESERVE + message_max_bytes || (counts_inodes && info.f_favail == 0)) {
-        find(finding, PH_UNHEALTHY, "%.100s: %llu MiB and %llu inodes are free: deliveries are refused",
-             directory, (unsigned long long)(left >> 20), (unsigned long long)info.f_favail);
+        find(finding, PH_UNHEALTHY,
+             "%.100s: %llu MiB and %llu inodes are free: large messages are refused, and soon all", directory,
+             (unsigned long long)(left >> 20), (unsigned long long)info.f_favail);
     } else if (left < few || (counts_inodes && info.f_favail < INODES_FEW)) {
         find(finding, PH_DEGRADED, "%.100s: only %llu MiB and %llu inodes are free", directory,
              (unsigned long long)(left >> 20), (unsigned long long)info.f_favail);
@@ -225,14 +225,15 @@ static void check_certificates(const struct ph_health_options *options, struct p
         return;
     }
     char name[PH_TLS_NAME_MAX];
-    int64_t left_s =
-        ph_tls_context_expires(tls, name) - (int64_t)(ph_real_us(options->admin->clock) / 1000000U);
+    const int64_t now_s = ph_real_seconds(options->admin->clock);
+    const int64_t end_s = ph_tls_context_overdue(tls, now_s, name);
+    const bool is_in_days = end_s - now_s >= INT64_C(2) * 86400;
     ph_tls_context_unref(&tls);
-    if (left_s <= 0) {
+    if (end_s <= now_s) {
         find(finding, PH_DEGRADED, "the certificate of %.80s has expired: mail clients reject it", name);
-    } else if (left_s < (int64_t)CERTIFICATE_DAYS * 86400) {
-        find(finding, PH_DEGRADED, "the certificate of %.80s expires in %lld days", name,
-             (long long)(left_s / 86400));
+    } else if (end_s != INT64_MAX) {
+        find(finding, PH_DEGRADED, "the certificate of %.80s expires in %lld %s", name,
+             (long long)((end_s - now_s) / (is_in_days ? 86400 : 3600)), is_in_days ? "days" : "hours");
     }
 }
 
@@ -372,22 +373,22 @@ static void check_clock(const struct ph_health_options *options, struct ph_healt
 }
 
 const struct ph_health_check ph_health_checks[] = {
-    {"store", true, check_store, NULL},
-    {"content", true, check_content, NULL},
-    {"disk", true, check_disk, NULL},
-    {"cassandra", false, check_nodes, has_nodes},
-    {"residency", true, check_residency, has_residency},
-    {"peers", false, check_peers, has_peers},
-    {"ldap", false, check_directory, has_directory},
-    {"mirror", true, check_mirror, NULL, .is_optional = true},
-    {"erasure", true, check_erasure, has_erasure_deadline},
-    {"clock", false, check_clock, NULL},
-    {"writes", false, check_writes, NULL},
-    {"queue", true, check_queue, has_idle_queue},
-    {"passwords", false, check_passwords, NULL},
-    {"connections", false, check_connections, NULL},
-    {"certificates", false, check_certificates, NULL},
-    {"crl", false, check_crls, has_client_cas},
+    {PH_PROBLEM_STORE, true, check_store, NULL},
+    {PH_PROBLEM_CONTENT, true, check_content, NULL},
+    {PH_PROBLEM_DISK, true, check_disk, NULL},
+    {PH_PROBLEM_CASSANDRA, false, check_nodes, has_nodes},
+    {PH_PROBLEM_RESIDENCY, true, check_residency, has_residency},
+    {PH_PROBLEM_PEERS, false, check_peers, has_peers},
+    {PH_PROBLEM_LDAP, false, check_directory, has_directory},
+    {PH_PROBLEM_MIRROR, true, check_mirror, NULL, .is_optional = true},
+    {PH_PROBLEM_ERASURE, true, check_erasure, has_erasure_deadline},
+    {PH_PROBLEM_CLOCK, false, check_clock, NULL},
+    {PH_PROBLEM_WRITES, false, check_writes, NULL},
+    {PH_PROBLEM_QUEUE, true, check_queue, has_idle_queue},
+    {PH_PROBLEM_PASSWORDS, false, check_passwords, NULL},
+    {PH_PROBLEM_CONNECTIONS, false, check_connections, NULL},
+    {PH_PROBLEM_CERTIFICATES, false, check_certificates, NULL},
+    {PH_PROBLEM_CRL, false, check_crls, has_client_cas},
 };
 const unsigned ph_health_check_count = sizeof ph_health_checks / sizeof ph_health_checks[0];
 _Static_assert(sizeof ph_health_checks / sizeof ph_health_checks[0] <= PH_HEALTH_MAX, "they have room");

@@ -124,7 +124,8 @@
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
       "add users who have no password; they receive mail but cannot log in yet")                              \
     X(FORCE, "--force", 0, NULL, "skip the safety checks")                                                    \
-    X(CUSTOMER, "--customer", 0, "NAME", "the customer that owns the domain together with others, or none")
+    X(CUSTOMER, "--customer", 0, "NAME", "the customer that owns the domain together with others, or none")   \
+    X(CHECK, "--check", 0, NULL, "act as a Nagios plugin: start with a summary, and exit with 0, 1, 2 or 3")
 
 enum ph_cli_option {
 #define PH_CLI_OPTION_ENUM(name, text, letter, value, doc) PH_CLI_##name,

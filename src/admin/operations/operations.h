@@ -33,6 +33,7 @@ struct ph_health;
 struct ph_master_key;
 struct ph_mirrors;
 struct ph_peers;
+struct ph_problem_watch;
 struct ph_route_table;
 struct ph_runner;
 struct ph_queue;
@@ -99,6 +100,7 @@ struct ph_admin {
     /* Reloads the configuration, and appends the changed keys that need a restart to RESTART_KEYS. NULL: no server. */
     int (*reload)(void *server, json_t *restart_keys, struct ph_error *err);
     void *server;
+    struct ph_problem_watch *problem_watch; /* admin/problems/watch.h; NULL: no server */
 };
 
 struct ph_admin_request {

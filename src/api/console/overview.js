@@ -3,18 +3,20 @@
 import { backup } from "./backup.js";
 import { trafficCharts } from "./chart.js";
 import { failure, isPhone, repeat, section } from "./list.js";
-import { badge, card, code, columns, counted, element, facts, heading, link, note, number, present, time } from "./page.js";
+import { badge, card, code, columns, counted, detail, element, facts, heading, link, note, number, present, time } from "./page.js";
 import { get } from "./server.js";
-import { may, mayAll } from "./session.js";
+import { isLimited, may, mayAll } from "./session.js";
 
 const SEVERITIES = { critical: ["Critical", "error"], warning: ["Warning", "warning"], notice: ["Notice", "note"] };
 const shownOfAKind = () => (isPhone() ? 1 : 3);
 
-function item({ severity, text, command, page }, at) {
+// A customer's administrator has no shell.
+function item({ severity, text, remedy, command, page, since, servers }, at) {
   const id = `attention-${at}`;
   const open = page !== "" && link(page, "Open");
   if (open) open.setAttribute("aria-describedby", id);
-  return element("li", {}, badge(...SEVERITIES[severity]), element("div", {}, element("span", { id }, text), code(command)), open);
+  const advice = detail([remedy, " Since ", time(since), servers ? `, on ${servers.join(", ")}.` : "."]);
+  return element("li", {}, badge(...SEVERITIES[severity]), element("div", {}, element("span", { id }, text), advice, !isLimited() && code(command)), open);
 }
 
 // With many domains, most items are alike. The first few of each kind are shown, and the others are folded.

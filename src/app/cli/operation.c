@@ -20,6 +20,7 @@
 #include "app/cli/cli.h"
 #include "app/cli/input.h"
 #include "app/cli/output/output.h"
+#include "app/cli/output/output_overview.h"
 #include "app/cli/output/preview.h"
 #include "app/cli/output/terminal.h"
 #include "app/config/check_config.h"
@@ -295,8 +296,30 @@ static enum ph_ask_store store_for(const struct ph_cli_call *call)
     return ph_cli_creates_store(call) ? PH_ASK_ANY_STORE : PH_ASK_EXISTING_STORE;
 }
 
+/* `attention --check`. */
+static int run_as_plugin(const struct ph_cli_call *call)
+{
+    struct ph_config *config = NULL;
+    struct ph_error err = {.text = "cannot load the configuration"};
+    json_t *arguments = json_object();
+    json_t *answer = NULL;
+    if (ph_cli_load_config(call, &config) == EX_OK &&
+        ph_cli_put_arguments(call, config, arguments, &err) == PH_OK) {
+        const struct ph_admin_request request = {.operation = call->command->name, .arguments = arguments};
+        (void)!ph_ask(config, &request, &(struct ph_admin_sink){0}, PH_ASK_NO_STORE, &answer, &err);
+    }
+    const int code = ph_output_nagios(stdout, answer, err.text);
+    json_decref(answer);
+    json_decref(arguments);
+    ph_config_free(&config);
+    return code;
+}
+
 int ph_cli_operation(const struct ph_cli_call *call)
 {
+    if (ph_cli_has(call, PH_CLI_CHECK)) {
+        return run_as_plugin(call);
+    }
     struct ph_config *config = NULL;
     int code = ph_cli_load_config(call, &config);
     if (code != EX_OK) {

@@ -9,6 +9,7 @@
 #include "app/config/client_setup.h"
 #include "app/server/notify.h"
 #include "app/server/server.h"
+#include "base/problems.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/outgoing/sending.h"
 
@@ -179,6 +180,8 @@ int ph_server_reload(struct ph_server *server, json_t *restart_keys, struct ph_e
         (void)ph_fail(err, result, "%.*s", (int)ph_bytes_find(all, '\n'), (const char *)all.ptr);
     }
     if (result == PH_OK) {
+        ph_problem_clear(&server->log, PH_PROBLEM_RELOAD, NULL);
+        ph_problem_clear(&server->log, PH_PROBLEM_RESTART, NULL);
         ph_config_compare(server->config, config, note_change,
                           &(struct comparison){&server->log, restart_keys});
         ph_config_free(&server->reloaded);

@@ -12,6 +12,7 @@
 
 #include "admin/client.h"
 #include "admin/health/dns_watch.h"
+#include "admin/problems/watch.h"
 #include "app/config/check_config.h"
 #include "app/config/route_warnings.h"
 #include "app/server/notify.h"
@@ -432,6 +433,14 @@ static int open_tasks(struct ph_server *server, struct ph_error *err)
     return result == PH_OK ? ph_schedule_new(&schedule, &server->schedule, err) : result;
 }
 
+static int watch_problems(struct ph_server *server, struct ph_error *err)
+{
+    const struct ph_config_root *root = server->config->root;
+    const struct ph_problem_watch_options options = {&server->admin, root->hostname,
+                                                     root->problems.check_seconds};
+    return ph_problem_watch_new(&options, &server->admin.problem_watch, err);
+}
+
 static int begin_standby(struct ph_server *server, struct ph_error *err)
 {
     ph_server_fill_contexts(server);
@@ -440,6 +449,7 @@ static int begin_standby(struct ph_server *server, struct ph_error *err)
     result = result == PH_OK ? ph_server_certificates_start(server, err) : result;
     server->admin.acme = NULL; /* names without a certificate are no fault here */
     result = result == PH_OK ? open_health(server, err) : result;
+    result = result == PH_OK ? watch_problems(server, err) : result;
     return result == PH_OK ? ph_http_services_start(&server->http, server->config, err) : result;
 }
 
@@ -480,6 +490,7 @@ int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
         server->admin.dns_watch = ph_dns_watch_new(&server->admin);
         result = ph_statistics_start(ph_deliveries_statistics(server->layers.deliveries), err);
     }
+    result = result == PH_OK ? watch_problems(server, err) : result;
     return result == PH_OK ? ph_http_services_start(&server->http, server->config, err) : result;
 }
 
@@ -488,6 +499,7 @@ void ph_server_end_work(struct ph_server *server)
     ph_follower_free(&server->standby.follower);
     ph_http_services_hold(&server->http);
     ph_pickup_free(&server->sendmail_spool.pickup);
+    ph_problem_watch_free(&server->admin.problem_watch);
     ph_health_free(&server->health); /* it looks at all that follows */
     ph_dns_watch_free(&server->admin.dns_watch);
     ph_schedule_free(&server->schedule);
@@ -622,6 +634,7 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
     pthread_mutex_init(&server->certificates.lock, NULL);
     ph_layers_log(config, &server->log);
     server->log.jobs = ph_periodics_new();
+    server->log.problems = ph_problems_new();
     ph_log_set_tracing(&server->log, config->root->log.trace_one_in);
     ph_signals_block();
     umask(077);
@@ -645,6 +658,7 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
     }
     undo(server);
     ph_periodics_free(&server->log.jobs);
+    ph_problems_free(&server->log.problems);
     if (has_started) {
         ph_log_event(&server->log, PH_LOG_INFO, "stopped", "%s",
                      result == PH_OK ? "all data is on disk" : ph_error_name(result));

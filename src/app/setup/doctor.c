@@ -36,6 +36,7 @@ static const struct {
     {"mappings", ph_doctor_mappings},
     {"junk", ph_doctor_junk},
     {"backup", ph_doctor_backup},
+    {"problems", ph_doctor_problems},
     {"james", ph_doctor_james},
     {"ldap", ph_doctor_ldap},
     {"dns", ph_doctor_dns},

@@ -13,8 +13,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/client_ca.h"
-
-enum { DAYS_FEW = 14 };
+#include "net/tls.h"
 
 static X509 *read_leaf(const char *path, STACK_OF(X509) * behind)
 {
@@ -41,7 +40,8 @@ static void check_time(struct ph_doctor *doctor, const char *path, const X509 *l
                         "%.300s is not valid yet", path);
     } else if (X509_cmp_current_time(X509_get0_notAfter(leaf)) < 0) {
         ph_doctor_wrong(doctor, "Mail clients reject it.", remedy, "%.300s has expired", path);
-    } else if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(leaf)) == 1 && days < DAYS_FEW) {
+    } else if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(leaf)) == 1 &&
+               ph_certificate_is_overdue(leaf, ph_real_seconds(&ph_clock_system))) {
         ph_doctor_wrong(doctor, "Mail clients will reject it once it expires.", remedy,
                         "%.300s expires in %d days", path, days);
     }
@@ -124,7 +124,7 @@ static void check_own_certificate(struct ph_doctor *doctor, const char *path)
     int days = 0;
     int seconds = 0;
     if (leaf != NULL && ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(leaf)) == 1 &&
-        days < DAYS_FEW) {
+        ph_certificate_is_overdue(leaf, ph_real_seconds(&ph_clock_system))) {
         ph_doctor_wrong(doctor, "The other server refuses an expired client certificate.",
                         "get a new one from its CA", "%.300s %s", path,
                         days < 0 || seconds < 0 ? "has expired" : "expires within two weeks");

@@ -23,6 +23,7 @@
 #include "app/setup/doctor.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/rfc3339.h"
 
 enum { PATIENCE_SECONDS = 5, OTHER_DESCRIPTORS = 1024 };
@@ -122,7 +123,8 @@ static int take_mapping(void *ctx, json_t *item, struct ph_error *err)
 static json_t *ask_server(struct ph_doctor *doctor, const char *operation, const char *subject,
                           int (*take)(void *ctx, json_t *item, struct ph_error *err))
 {
-    json_t *arguments = json_object();
+    json_t *arguments =
+        strcmp(operation, "attention") == 0 ? json_pack("{s:b}", "without_dns", true) : json_object();
     json_t *answer = NULL;
     struct ph_error err = {0};
     const struct ph_admin_request request = {.operation = operation, .arguments = arguments};
@@ -159,6 +161,43 @@ void ph_doctor_junk(struct ph_doctor *doctor)
     const json_int_t more = json_integer_value(json_object_get(answer, "more"));
     if (more > 0) {
         ph_doctor_note(doctor, "and %lld more; policy set also takes a domain, or all", (long long)more);
+    }
+    json_decref(answer);
+}
+
+/* Returns NULL for a kind that another of doctor's checks reports. */
+static const struct ph_problem_kind *unreported_kind(const char *name)
+{
+    for (unsigned id = 0; id < PH_PROBLEM_COUNT; id++) {
+        if (strcmp(ph_problem_kinds[id].name, name) == 0) {
+            return id <= PH_PROBLEM_CRL || id == PH_PROBLEM_BACKUP || id == PH_PROBLEM_DNS
+                       ? NULL
+                       : &ph_problem_kinds[id];
+        }
+    }
+    return &ph_problem_kinds[PH_PROBLEM_INTERNAL];
+}
+
+/* Only a failure of the server changes the exit code. Held mail, for example, is part of normal operation. */
+void ph_doctor_problems(struct ph_doctor *doctor)
+{
+    json_t *answer = ask_server(doctor, "attention", "the server's problems", ignore_item);
+    const json_t *items = json_object_get(answer, "items");
+    doctor->is_irrelevant = true;
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        const struct ph_problem_kind *kind = unreported_kind(ph_json_text_or_empty(item, "kind"));
+        const char *remedy = ph_json_text_or_empty(item, "remedy");
+        const char *command = ph_json_text_or_empty(item, "command");
+        if (kind == NULL) {
+            continue;
+        }
+        if (kind->source == PH_SOURCE_SITE_CHECK || kind->severity == PH_SEVERITY_NOTICE ||
+            json_is_string(json_object_get(item, "domain"))) {
+            ph_doctor_advise(doctor, remedy, command, ph_json_text_or_empty(item, "text"));
+        } else {
+            ph_doctor_wrong(doctor, remedy, command, "%s", ph_json_text_or_empty(item, "text"));
+        }
     }
     json_decref(answer);
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 #include "db/cassandra/removals.h"
 #include "db/cassandra/run.h"
@@ -357,6 +358,8 @@ static void finish(struct ph_cassandra_run *run)
             !ph_cassandra_removals_own(plan)) {
             log_failure(engine, plan);
         }
+    } else if (plan->count > 0) {
+        ph_problem_clear(engine->log, PH_PROBLEM_STORE_WRITES, NULL);
     }
     /* An interrupted plan may have removed some primary rows. Content that is still referenced stays. */
     if (result == PH_OK ? run->puts_off : run->has_removed) {

@@ -26,6 +26,7 @@
 #include <assert.h>
 #include <errno.h>
 
+#include "base/problems.h"
 #include "base/thread.h"
 #include "db/encrypted_values.h"
 #include "db/sqlite/engine.h"
@@ -381,6 +382,7 @@ static void run_range(struct ph_sqlite_writer *writer, unsigned from, unsigned t
         result = retry_with_space(writer, from, to, result, &err);
     }
     if (result == PH_OK) {
+        ph_problem_clear(writer->log, PH_PROBLEM_STORE_WRITES, NULL);
         return;
     }
     if (to - from == 1 || result == PH_EUNKNOWN_OUTCOME) {

@@ -48,8 +48,8 @@ bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes
 }
 
 /* A forward is withheld instead (forwarding.c). A report must leave, so that the mail that it is about can leave the queue. */
-int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address, const struct ph_resolved *resolved,
-                         struct ph_error *err)
+int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address,
+                         const struct ph_resolved *resolved, struct ph_error *err)
 {
     const struct ph_origin *origin = &delivery->origin;
     if (delivery->shared->options.sending.owner_bytes == 0 || origin->entry == PH_ENTRY_REPORT ||
@@ -60,9 +60,11 @@ int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address, 
     bool is_used = resolved->direct.len > 0 && ph_owner_has_used_share(delivery, owner);
     for (unsigned i = 0; !is_used && i < resolved->targets.outside_count; i++) {
         const struct ph_outside_target *target = &resolved->targets.outside[i];
-        owner = target->is_routed ? origin->owner
-                                  : ph_owner_of_target(delivery, origin->account, target->forwarder, target->source);
-        is_used = (target->is_routed || target->forwarder.len == 0) && ph_owner_has_used_share(delivery, owner);
+        owner = target->is_routed
+                    ? origin->owner
+                    : ph_owner_of_target(delivery, origin->account, target->forwarder, target->source);
+        is_used =
+            (target->is_routed || target->forwarder.len == 0) && ph_owner_has_used_share(delivery, owner);
     }
     if (!is_used) {
         return PH_OK;

@@ -23,8 +23,8 @@ bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes o
 /* Reports whether OWNER has as much mail in the queue as it may. Never for mail that was in the queue before. */
 bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes owner);
 /* Refuses ADDRESS temporarily, with PH_EOVERQUOTA, if the owner of one of its outside copies has used its share. */
-int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address, const struct ph_resolved *resolved,
-                         struct ph_error *err) PH_MUST_USE;
+int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address,
+                         const struct ph_resolved *resolved, struct ph_error *err) PH_MUST_USE;
 /* Returns PH_EDENIED for automatic mail of a suspended owner. Only a report for a local user passes. Also refuses a journal
  * copy that would be discarded, so that it is held. */
 int ph_owner_check_recipient(const struct ph_delivery *delivery, const struct ph_resolved *resolved,

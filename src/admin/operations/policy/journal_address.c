@@ -3,7 +3,7 @@
 
 #include "account/address.h"
 #include "admin/operations/permission.h"
-#include "admin/operations/server/attention-private.h"
+#include "admin/problems/survey.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/policy.h"
 
@@ -159,24 +159,25 @@ int ph_op_journal_check_target(struct ph_operation *op, struct ph_bytes user)
     return PH_OK;
 }
 
-void ph_attention_of_journals(struct ph_attention *attention)
+void ph_survey_journals(struct ph_survey *survey)
 {
-    struct ph_operation *op = attention->op;
+    struct ph_operation *op = survey->op;
     for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
         const char *domain = ph_arena_strdup(&op->arena, ph_bytes_from(ph_term_domain(journal->of), 1));
-        const bool has_domain = json_object_get(attention->domains, domain) != NULL;
+        const bool has_domain = json_object_get(survey->domains, domain) != NULL;
         const bool needs_sending = journal->result == PH_EDENIED || journal->targets.outside_count > 0;
         const bool is_broken = journal->result == PH_ENOTFOUND || journal->targets.is_discarded ||
                                (needs_sending && !ph_accounts_can_send(op->admin->accounts));
-        if (is_broken && (has_domain || attention->is_of_site)) {
-            ph_attention_add(
-                attention,
-                (struct ph_attention_item){
-                    "journal", PH_SEVERITY_WARNING,
+        if (is_broken && (has_domain || survey->is_of_site)) {
+            ph_survey_add(
+                survey,
+                (struct ph_problem){
+                    PH_PROBLEM_JOURNAL,
                     ph_arena_printf(&op->arena, "the journal of %s takes no mail, so its copies are held",
                                     name_of(op, journal)),
-                    ph_arena_printf(&op->arena, "posthouse policy list %s", name_of(op, journal)), "",
-                    has_domain ? domain : NULL});
+                    name_of(op, journal), has_domain ? domain : NULL,
+                    .command =
+                        ph_arena_printf(&op->arena, "posthouse policy list %s", name_of(op, journal))});
         }
     }
 }

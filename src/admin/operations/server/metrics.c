@@ -9,6 +9,7 @@
 #include "admin/metrics-private.h"
 #include "admin/operations/store/backup.h"
 #include "base/periodic.h"
+#include "base/problems.h"
 #include "net/guest.h"
 #include "net/tls.h"
 
@@ -108,6 +109,29 @@ static void put_jobs(struct ph_scrape *scrape, enum ph_metric metric)
     free(jobs);
 }
 
+/* Kinds that share a name are counted together. */
+static void put_problems(struct ph_scrape *scrape, enum ph_metric metric)
+{
+    uint64_t counts[PH_PROBLEM_COUNT][PH_SEVERITY_COUNT] = {0};
+    size_t count = 0;
+    const struct ph_problem *problems = ph_problems_list(scrape->admin->log, &scrape->arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        unsigned first = 0;
+        while (strcmp(ph_problem_kinds[first].name, ph_problem_kinds[problems[i].id].name) != 0) {
+            first++;
+        }
+        counts[first][problems[i].severity]++;
+    }
+    for (unsigned id = 0; id < PH_PROBLEM_COUNT; id++) {
+        for (unsigned severity = PH_SEVERITY_NOTICE; severity < PH_SEVERITY_COUNT; severity++) {
+            const char *const values[] = {ph_problem_kinds[id].name, ph_severity_name(severity)};
+            if (counts[id][severity] > 0) {
+                ph_metrics_put(&scrape->text, metric, values, counts[id][severity]);
+            }
+        }
+    }
+}
+
 /* ---- All ---- */
 
 static ph_scrape_put *const asked[PH_METRIC_COUNT] = {
@@ -179,6 +203,7 @@ static ph_scrape_put *const asked[PH_METRIC_COUNT] = {
     [PH_METRIC_LDAP_ERRORS] = ph_scrape_ldap,
     [PH_METRIC_CERTIFICATE] = put_certificate,
     [PH_METRIC_ACME_NAMES] = put_acme,
+    [PH_METRIC_PROBLEMS] = put_problems,
 };
 
 static void put_all(struct ph_scrape *scrape)

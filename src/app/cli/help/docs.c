@@ -4,7 +4,8 @@
  * tools/generate-docs puts its output into the templates under docs/templates.
  *
  *     posthouse-docs config-markdown | config-man | commands-markdown | commands-man | options-markdown |
- *                    options-man | metrics-markdown | origins-markdown | bash | zsh | lifecycle | records | tables | scopes
+ *                    options-man | metrics-markdown | origins-markdown | bash | zsh | lifecycle | records | tables | scopes |
+ *                    problems | log-rules
  */
 #include <stdio.h>
 #include <string.h>
@@ -381,6 +382,8 @@ int main(int argc, char **argv)
         {"origins-markdown", origins_markdown},
         {"lifecycle", ph_docs_lifecycle},
         {"records", ph_docs_records},
+        {"problems", ph_docs_problems},
+        {"log-rules", ph_docs_log_rules},
         {"tables", ph_docs_tables},
         {"scopes", ph_docs_scopes},
     };

@@ -15,6 +15,9 @@ void ph_docs_bash(void);
 void ph_docs_zsh(void);
 void ph_docs_lifecycle(void);
 void ph_docs_records(void);
+/* The kinds of problem, and what each log event at level error leads to. */
+void ph_docs_problems(void);
+void ph_docs_log_rules(void);
 void ph_docs_tables(void);
 void ph_docs_scopes(void);
 

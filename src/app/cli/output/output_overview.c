@@ -3,12 +3,65 @@
 
 #include "app/cli/output/output.h"
 #include "app/cli/output/terminal.h"
+#include "base/json.h"
 
 static void print_member(FILE *out, const json_t *item, const char *key)
 {
     const json_t *text = json_object_get(item, key);
     ph_terminal_put(out, ph_bytes_of(json_string_value(text), json_string_length(text)));
     (void)fputc('\n', out);
+}
+
+/* A server of 0.2.0 sends none. */
+static void print_details(FILE *out, const json_t *item)
+{
+    const json_t *servers = json_object_get(item, "servers");
+    if (ph_json_text(item, "since") == NULL) {
+        return;
+    }
+    ph_terminal_printf(out, "          %s Since %s", ph_json_text_or_empty(item, "remedy"),
+                       ph_json_text(item, "since"));
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        (void)fputs(i == 0 ? ", on " : ", ", out);
+        ph_terminal_put(out, ph_json_bytes_of(json_array_get(servers, i)));
+    }
+    (void)fputs(".\n", out);
+}
+
+/* Nagios takes what follows a vertical bar for performance data, and each line for a line of its own. */
+static void print_for_nagios(FILE *out, const char *text)
+{
+    for (; *text != '\0'; text++) {
+        (void)fputc(*text == '|' || (unsigned char)*text < ' ' ? ' ' : *text, out);
+    }
+}
+
+int ph_output_nagios(FILE *out, const json_t *result, const char *failure)
+{
+    enum { OK, WARNING, CRITICAL, UNKNOWN };
+    static const char *const states[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
+    const json_t *items = json_object_get(result, "items");
+    size_t critical = 0;
+    size_t warnings = 0;
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const char *severity = ph_json_text_or_empty(json_array_get(items, i), "severity");
+        critical += strcmp(severity, "critical") == 0 ? 1 : 0;
+        warnings += strcmp(severity, "warning") == 0 ? 1 : 0;
+    }
+    const int state = result == NULL ? UNKNOWN : critical > 0 ? CRITICAL : warnings > 0 ? WARNING : OK;
+    (void)fprintf(out, "POSTHOUSE %s - ", states[state]);
+    print_for_nagios(out, state == UNKNOWN ? failure
+                          : state == OK    ? "no problems"
+                                           : ph_json_text_or_empty(json_array_get(items, 0), "text"));
+    if (state != UNKNOWN) {
+        (void)fprintf(out, " | critical=%zu warning=%zu", critical, warnings);
+    }
+    for (size_t i = 1; i < critical + warnings; i++) {
+        (void)fputc('\n', out);
+        print_for_nagios(out, ph_json_text_or_empty(json_array_get(items, i), "text"));
+    }
+    (void)fputc('\n', out);
+    return state;
 }
 
 void ph_output_attention(FILE *out, const json_t *result)
@@ -20,6 +73,7 @@ void ph_output_attention(FILE *out, const json_t *result)
         print_member(out, item, "text");
         (void)fputs("          -> ", out);
         print_member(out, item, "command");
+        print_details(out, item);
     }
     if (json_array_size(items) == 0) {
         (void)fputs("Nothing needs attention.\n", out);

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/problems/rows.h"
+
+#include <stdlib.h>
+
+#include "account/records.h"
+#include "base/hash.h"
+#include "base/json.h"
+
+#define PREFIX "/server/"
+
+enum { ROW_BYTES_MAX = 128 * 1024, KEPT_SECONDS = 86400, SLACK_SECONDS = 30 };
+
+const char *ph_problem_row_key(const struct ph_admin *admin, const char *hostname, struct ph_arena *arena)
+{
+    return ph_db_traits(admin->db)->is_local
+               ? PREFIX "local"
+               : ph_arena_printf(arena, PREFIX "%s %08x", hostname,
+                                 (unsigned)ph_hash_bytes(ph_bytes_str(admin->data_dir)));
+}
+
+static int take_row(const struct ph_record_entry *entry, void *rows)
+{
+    json_t *row = json_loadb((const char *)entry->value.ptr, entry->value.len, 0, NULL);
+    if (row != NULL) {
+        json_object_setn_new(rows, (const char *)entry->key.ptr, entry->key.len, row);
+    }
+    return PH_OK;
+}
+
+int ph_problem_rows_read(struct ph_db *db, json_t *rows, struct ph_error *err)
+{
+    return ph_records_list(db, PH_RECORD_PROBLEMS, PH_BYTES(""), PH_BYTES(PREFIX), take_row, rows, err);
+}
+
+int ph_problem_row_write(struct ph_db *db, const char *key, const json_t *row, struct ph_error *err)
+{
+    const json_t *problems = json_object_get(row, "problems");
+    json_t *stored = json_deep_copy(row);
+    json_t *kept = json_object_get(stored, "problems");
+    size_t bytes = 0;
+    json_array_clear(kept);
+    for (size_t i = 0; i < json_array_size(problems) && bytes < ROW_BYTES_MAX; i++) {
+        bytes += json_dumpb(json_array_get(problems, i), NULL, 0, JSON_COMPACT);
+        json_array_append(kept, json_array_get(problems, i));
+    }
+    char *text = json_dumps(stored, JSON_COMPACT);
+    json_decref(stored);
+    if (text == NULL) {
+        return ph_fail(err, PH_EBUG, "cannot encode the problems as JSON");
+    }
+    const struct ph_record_entry entry = {ph_bytes_str(key), ph_bytes_str(text)};
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_record_put_expiring(db, &plan, PH_RECORD_PROBLEMS, PH_BYTES(""), &entry, KEPT_SECONDS);
+    const int result = ph_db_apply(db, &plan, err);
+    ph_arena_fini(&arena);
+    free(text);
+    return result;
+}
+
+bool ph_problem_row_is_fresh(const json_t *row, int64_t now_s)
+{
+    return now_s - ph_json_number(row, "time") <= (3 * ph_json_number(row, "interval")) + SLACK_SECONDS;
+}

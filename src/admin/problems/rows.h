@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Each server's row of open problems in the store. The other servers of a cluster read it, and so does the server itself after a restart.
+ * A row is an object: `server`, `time` (Unix seconds), `interval` (of its checks), `stopped`, and `problems`, a list of items (watch.h).
+ *
+ * A row replicates like any other, and Cassandra deletes it a day after its last write. Threads: any. Blocking: the store.
+ */
+#ifndef PH_ADMIN_PROBLEMS_ROWS_H
+#define PH_ADMIN_PROBLEMS_ROWS_H
+
+#include "admin/operations/operations.h"
+
+/* Returns the key of this server's row, in ARENA. The embedded store has one row, whichever machine it is on. */
+const char *ph_problem_row_key(const struct ph_admin *admin, const char *hostname, struct ph_arena *arena);
+/* Adds the rows to the object ROWS, by their keys. */
+int ph_problem_rows_read(struct ph_db *db, json_t *rows, struct ph_error *err) PH_MUST_USE;
+/* Stores ROW with as many of its first problems as fit. */
+int ph_problem_row_write(struct ph_db *db, const char *key, const json_t *row,
+                         struct ph_error *err) PH_MUST_USE;
+/* Reports whether the server of ROW has written it within three of its intervals. */
+bool ph_problem_row_is_fresh(const json_t *row, int64_t now_s);
+
+#endif

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The queued mail that needs attention, counted by domain. Only the oldest messages are read, so that the cost is bounded. */
+#include "account/address.h"
+#include "admin/operations/queue/queue-private.h"
+#include "admin/problems/survey.h"
+#include "auth/credential/tokens.h"
+#include "auth/grant.h"
+#include "queue/queue.h"
+
+enum { MESSAGES_MAX = 2000, DEFERRED_HOURS = 4 };
+
+enum fault { HELD, QUARANTINED, UNDELIVERABLE, DEFERRED, FAULT_COUNT };
+
+static const struct {
+    enum ph_problem_id problem;
+    const char *description;
+} faults[] = {
+    [HELD] = {PH_PROBLEM_HELD, "held"},
+    [QUARANTINED] = {PH_PROBLEM_QUARANTINED, "in quarantine"},
+    [UNDELIVERABLE] = {PH_PROBLEM_UNDELIVERABLE, "neither delivered nor returned to the sender"},
+    [DEFERRED] = {PH_PROBLEM_DEFERRED, "not delivered after 4 hours"},
+};
+
+struct tally {
+    const struct ph_survey *survey;
+    uint64_t now_us;
+    unsigned read;
+    json_t *counts[FAULT_COUNT]; /* by domain; "" for mail of none */
+};
+
+static enum fault fault_of(const struct ph_queue_message *message, uint64_t now_us)
+{
+    if (message->hold == PH_HOLD_UNDELIVERABLE) {
+        return UNDELIVERABLE;
+    }
+    if (message->is_held) {
+        return message->hold == PH_HOLD_QUARANTINE ? QUARANTINED : HELD;
+    }
+    const uint64_t due_us =
+        message->not_before_us > message->queued_us ? message->not_before_us : message->queued_us;
+    const bool is_late = message->attempts > 0 && due_us + (UINT64_C(3600000000) * DEFERRED_HOURS) <= now_us;
+    return is_late ? DEFERRED : FAULT_COUNT;
+}
+
+/* Returns the domain of ADDRESS as a key of the domains to report on, or NULL. */
+static const char *reported_domain(const struct tally *tally, const char *address)
+{
+    struct ph_arena *arena = &tally->survey->op->arena;
+    struct ph_error invalid = {0};
+    struct ph_bytes domain = {0};
+    const char *at = strrchr(address, '@');
+    if (at == NULL || ph_domain_canonical(ph_bytes_str(at + 1), arena, &domain, &invalid) != PH_OK) {
+        return NULL;
+    }
+    return json_object_iter_key(json_object_iter_at(tally->survey->domains, ph_arena_strdup(arena, domain)));
+}
+
+/* A message belongs to the domain of its owner, or else of its first local recipient. If that domain's administrators may not see it,
+ * it is the site's. */
+static int count_message(const struct ph_queue_message *message, const char *owner, void *ctx,
+                         struct ph_error *err)
+{
+    (void)owner;
+    (void)err;
+    struct tally *tally = ctx;
+    const enum fault fault = fault_of(message, tally->now_us);
+    const char *domain = reported_domain(tally, ph_queue_owner(message));
+    for (unsigned i = 0;
+         fault != FAULT_COUNT && domain == NULL && message->user[0] == '\0' && i < message->recipient_count;
+         i++) {
+        domain = reported_domain(tally, message->recipients[i].address);
+    }
+    tally->read++;
+    if (fault != FAULT_COUNT && domain != NULL) {
+        const struct ph_grant grant = {PH_TOKEN_ALL, ph_bytes_str(domain)};
+        const struct ph_op_queue_filter filter = {.grant = &grant,
+                                                  .accounts = tally->survey->op->admin->accounts};
+        domain = ph_op_queue_is_visible(&filter, message) ? domain : NULL;
+    }
+    if (fault != FAULT_COUNT && (domain != NULL || tally->survey->is_of_site)) {
+        json_t *counts = tally->counts[fault];
+        const char *key = domain == NULL ? "" : domain;
+        json_object_set_new(counts, key, json_integer(json_integer_value(json_object_get(counts, key)) + 1));
+    }
+    return PH_OK;
+}
+
+static void add_fault(struct ph_survey *survey, const struct tally *tally, enum fault fault)
+{
+    struct ph_arena *arena = &survey->op->arena;
+    json_t *counts = tally->counts[fault];
+    for (void *at = json_object_iter(counts); at != NULL; at = json_object_iter_next(counts, at)) {
+        const char *domain = json_object_iter_key(at);
+        const bool has_domain = domain[0] != '\0';
+        const long long count = json_integer_value(json_object_iter_value(at));
+        const char *text =
+            ph_arena_printf(arena, "%s%lld %s%s%s %s %s", tally->read < MESSAGES_MAX ? "" : "at least ",
+                            count, count == 1 ? "message" : "messages", has_domain ? " of " : "", domain,
+                            count == 1 ? "is" : "are", faults[fault].description);
+        ph_survey_add(survey,
+                      (struct ph_problem){faults[fault].problem, text, .domain = has_domain ? domain : NULL});
+    }
+}
+
+void ph_survey_queue(struct ph_survey *survey)
+{
+    const struct ph_admin *admin = survey->op->admin;
+    struct tally tally = {survey, ph_real_us(admin->clock),
+                          .counts = {json_object(), json_object(), json_object(), json_object()}};
+    struct ph_error err = {0};
+    if (admin->queue != NULL &&
+        ph_queue_list(admin->queue, NULL, MESSAGES_MAX, count_message, &tally, &err) != PH_OK) {
+        ph_survey_fail(survey, PH_PROBLEM_HELD, PH_PROBLEM_QUEUE_LONG, "the queue", &err);
+    }
+    if (tally.read >= MESSAGES_MAX) {
+        ph_survey_add(survey, (struct ph_problem){
+                                  PH_PROBLEM_QUEUE_LONG,
+                                  "the queue is long, and only its oldest messages were examined", "long"});
+    }
+    for (enum fault fault = 0; fault < FAULT_COUNT; fault++) {
+        add_fault(survey, &tally, fault);
+        json_decref(tally.counts[fault]);
+    }
+}

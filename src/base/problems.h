@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A server's record of its lasting failures, each with its cause, its remedy and the time when it began. Any layer raises and clears
+ * them through its log, directly or by a log event (base/log_rules.def). admin/problems/watch.h adds those that only a check finds,
+ * and gives the record to its readers.
+ *
+ * A problem is identified by its kind, its domain and its subject. A command-line process has no record, and the functions then do
+ * nothing. Threads: any. Nothing blocks; the record's lock is taken before that of a background job only.
+ */
+#ifndef PH_BASE_PROBLEMS_H
+#define PH_BASE_PROBLEMS_H
+
+#include "base/arena.h"
+#include "base/log.h"
+
+enum ph_problem_id {
+#define PROBLEM(id, ...) PH_PROBLEM_##id,
+#include "base/problems.def"
+#undef PROBLEM
+    PH_PROBLEM_COUNT
+};
+
+enum ph_severity {
+    PH_SEVERITY_USUAL, /* that of the kind */
+    PH_SEVERITY_NOTICE,
+    PH_SEVERITY_WARNING,  /* some mail fails, waits or is at risk */
+    PH_SEVERITY_CRITICAL, /* the server refuses mail */
+    PH_SEVERITY_COUNT
+};
+
+enum ph_problem_source {
+    PH_SOURCE_REPORTED,     /* by the code that fails */
+    PH_SOURCE_SERVER_CHECK, /* each server checks itself */
+    PH_SOURCE_SITE_CHECK,   /* the result is the same on every server, so one of them checks */
+};
+
+struct ph_problem_kind {
+    const char *name;
+    enum ph_severity severity;
+    enum ph_problem_source source;
+    const char *what;
+    const char *remedy;
+    const char *
+        customer_remedy; /* what a customer's administrator can do, without a shell; NULL: only the site can */
+    const char *command;   /* the next step; NULL: `posthouse doctor` */
+    const char *page;      /* of the console; may be NULL */
+    const char *needs;     /* an operation that a reader must be allowed to run; may be NULL */
+    const char *component; /* the health check that it degrades; may be NULL */
+    unsigned repeats;      /* it is shown only after it was raised this often */
+    unsigned quiet_s;      /* it ends when it has not been raised for this long; 0: only when it is cleared */
+    bool survives_restart; /* nothing would raise it again */
+};
+
+extern const struct ph_problem_kind ph_problem_kinds[PH_PROBLEM_COUNT];
+const char *ph_severity_name(enum ph_severity severity);
+
+/* For ph_problem_raise, only `id` and `text` are required. In a list, no text is NULL. */
+struct ph_problem {
+    enum ph_problem_id id;
+    const char *text;    /* what fails, and why; never a part of a message */
+    const char *subject; /* tells problems of one kind apart */
+    const char
+        *domain; /* the canonical local domain whose administrators may see it; else it is the site's */
+    enum ph_severity severity;
+    const char *command; /* these two replace those of the kind */
+    const char *page;
+    uint64_t since_us; /* Unix time; 0: now */
+    uint64_t last_us;  /* when it was last raised; 0: now */
+    uint64_t count;    /* in a list: how often it was raised */
+};
+
+/* Adds PROBLEM, or replaces its texts. The earliest `since_us` stays. Beyond 1,000 reported problems of one kind, further ones
+ * of a domain share one entry. */
+void ph_problem_raise(const struct ph_log *log, const struct ph_problem *problem);
+/* Ends a problem, or with a NULL SUBJECT all of that kind. It costs one atomic load while there is none, so call it after each success. */
+void ph_problem_clear(const struct ph_log *log, enum ph_problem_id id, const char *subject);
+
+/* ---- For the owner of the record ---- */
+
+/* Returns PROBLEM as a list would have it. */
+struct ph_problem ph_problem_completed(struct ph_problem problem, uint64_t now_us);
+struct ph_problems *ph_problems_new(void);
+void ph_problems_free(struct ph_problems **problems);
+/* WAKE is called, under the lock, when a problem appears or is cleared, or a check is wanted. It may be NULL. */
+void ph_problems_set_wake(const struct ph_log *log, void (*wake)(void *ctx), void *ctx);
+/* Returns the problems in ARENA: the worst first, then by kind, domain and subject. */
+struct ph_problem *ph_problems_list(const struct ph_log *log, struct ph_arena *arena, size_t *out_count);
+/* Moves the beginning of PROBLEM back to its `since_us`, if the record has it. */
+void ph_problem_backdate(const struct ph_log *log, const struct ph_problem *problem);
+
+/* A check gets a mark, raises what it finds, and then ends the problems that it covers and that were not raised since the mark. */
+uint64_t ph_problems_mark(const struct ph_log *log);
+void ph_problems_sweep(const struct ph_log *log, uint64_t mark,
+                       bool (*is_covered)(const struct ph_problem *problem, void *ctx), void *ctx);
+/* Asks for an early check, and reports whether one was asked for since the last call. */
+void ph_problems_want_check(const struct ph_log *log);
+bool ph_problems_take_wanted_check(const struct ph_log *log);
+
+#endif

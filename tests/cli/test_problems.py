@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The record of problems and its readers. src/base/problems_test.c tests the record itself."""
+
+import contextlib
+import re
+import signal
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from conftest import SETTINGS, Store
+
+from support import preload
+from support.dns import NameServer
+from support.process import until
+
+
+@pytest.fixture
+def server() -> Iterator[Any]:
+    with contextlib.ExitStack() as stack:
+        names = stack.enter_context(NameServer({}, port=0))
+        settings = {"problems": {"check_seconds": 1}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"}}
+        yield stack.enter_context(Store(settings=SETTINGS | settings))
+
+
+def problems(server: Any) -> dict[str, Any]:
+    return {item["kind"]: item for item in server.json("attention")["items"] if item["kind"] != "dns" and item["id"] != "backup//none"}
+
+
+def gauges(server: Any) -> set[tuple[str, str]]:
+    return set(re.findall(r'(?m)^posthouse_problems\{kind="(.*)",severity="(.*)"\} 1$', server.cli("metrics").stdout.decode()))
+
+
+def plugin(server: Any, *words: str) -> tuple[int, str]:
+    result = server.cli("attention", "--check", *words, check=False)
+    return result.returncode, result.stdout.decode().splitlines()[0]
+
+
+def test_every_reader_shows_a_failed_reload_until_one_succeeds(server: Any) -> None:
+    good = server.config_path.read_text()
+    assert plugin(server) == (0, "POSTHOUSE OK - no problems | critical=0 warning=0")
+    server.config_path.write_text(good + "\nno|such_key: 1\n")
+    server.process.send_signal(signal.SIGHUP)
+    until(lambda: server.events("reload-failed"))
+    server.config_path.write_text(good)
+    item = problems(server)["reload"]
+    assert "no|such_key" in item["text"] and item["remedy"] == "Correct the configuration, then reload."
+    assert f"{item['remedy']} Since {item['since']}." in server.cli("attention").stdout.decode()
+    assert ("reload", "warning") in gauges(server)
+    assert "problems: the last reload failed" in server.cli("doctor", check=False).stdout.decode()
+    code, line = plugin(server)
+    assert (code, line.count("|")) == (1, 1) and line.startswith("POSTHOUSE WARNING - the last reload failed")
+    server.cli("reload")
+    assert problems(server) == {} and ("reload", "warning") not in gauges(server)
+
+
+def test_the_plugin_reports_a_server_that_cannot_be_asked(server: Any) -> None:
+    assert plugin(server, "nowhere.example")[0] == 3
+    server.stop()
+    assert plugin(server) == (3, "POSTHOUSE UNKNOWN - the server is not running")
+    server.config_path.write_text("hostname: [")
+    assert plugin(server)[0] == 3
+
+
+def test_a_failed_backup_is_found_unasked_and_keeps_its_beginning(server: Any) -> None:
+    copies = server.data_dir / "copies"
+    server.cli("backup", copies)
+    assert server.code("backup", copies) != 0
+    until(lambda: ("backup", "warning") in gauges(server))
+    since = problems(server)["backup"]["since"]
+    preload.move_to(server, 1)
+    assert problems(server)["backup"]["since"] == since
+    server.cli("backup", copies, "--keep", "2")
+    until(lambda: gauges(server) == set())
+
+
+def test_a_key_that_needs_a_restart_is_a_notice_until_then(server: Any) -> None:
+    server.config["vault"] = {"days": 3}
+    server.write_config()
+    server.cli("reload")
+    assert problems(server)["needs-restart"]["text"].endswith("vault.days") and plugin(server)[0] == 0
+    server.restart()
+    assert problems(server) == {}
