@@ -284,6 +284,9 @@ static enum ph_turn write_what_was_left(struct ph_conn *conn)
         return PH_TURN_GO_ON;
     }
     enum ph_turn turn = ph_conn_flush(conn);
+    if (turn == PH_TURN_GO_ON) {
+        obey_close_request(conn); /* it has waited for the end of this answer */
+    }
     /* Whoever parked is owed its resume() though the socket is broken, which is met again right after. */
     return turn == PH_TURN_FINISH && conn->next_action == PH_NEXT_RESUME ? PH_TURN_GO_ON : turn;
 }

@@ -141,6 +141,33 @@ static void test_rest_of_an_answer_is_finished(void **state)
     ph_test_pool_join(&f->pool);
 }
 
+static void test_no_command_begins_after_the_rest_of_an_answer(void **state)
+{
+    struct fixture *f = *state;
+    enum { ANSWERS = 16, MAX = ANSWERS * 1000100 };
+    static const char echoed[] = " x\r\n";
+    static const char last[] = "goodbye shutdown\r\n";
+    struct ph_buf commands = PH_BUF(SIZE_MAX);
+    for (int i = 0; i < ANSWERS; i++) {
+        ph_buf_str(&commands, "answer 1000000\r\nx\r\n");
+    }
+    ph_test_pool_start(&f->pool);
+    ph_test_connect_narrow(&f->client, f->bound);
+    ph_test_expect(&f->client, "hello");
+    ph_test_send(&f->client, ph_buf_cstr(&commands));
+    ph_buf_fini(&commands);
+    ph_test_pool_settle(&f->pool);
+    ph_pool_stop(f->pool.pool);
+    ph_test_pool_settle(&f->pool);
+    uint8_t *all = malloc(MAX);
+    assert_non_null(all);
+    const size_t len = ph_test_read_bytes(&f->client, all, MAX) - strlen(last);
+    assert_memory_equal(all + len, last, strlen(last));
+    assert_true(memcmp(all + len - strlen(echoed), echoed, strlen(echoed)) != 0);
+    free(all);
+    ph_test_pool_join(&f->pool);
+}
+
 static void test_parked_session_is_waited_for(void **state)
 {
     struct fixture *f = *state;
@@ -378,6 +405,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_sessions_that_have_not_begun, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_long_answer_is_finished, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_rest_of_an_answer_is_finished, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_no_command_begins_after_the_rest_of_an_answer, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_parked_session_is_waited_for, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_grace_ends_for_an_answer_that_says_nothing_for_long, set_up,
                                         tear_down),
