@@ -37,9 +37,10 @@ void ph_change_row_settle(struct ph_change_log *log, const struct ph_change_row 
             items.count = 0;
             write = (struct ph_unfinished){.mailbox = change.mailbox, .expunged_us = expunged_us};
         }
-        /* An intent (intent.h) is a repeated flag change. Other flag changes add and remove no rows. */
+        /* In profile lwt, only an intent (intent.h), which is a repeated flag change, precedes the primary row. */
         if (has_more && (change.kind == PH_CHANGE_ADDED || change.kind == PH_CHANGE_EXPUNGED ||
-                         (change.kind == PH_CHANGE_FLAGGED && change.is_repeat))) {
+                         (change.kind == PH_CHANGE_FLAGGED &&
+                          (change.is_repeat || log->mailboxes->caps.assigns_uids_on_read)))) {
             ph_array_push(&items, (struct ph_news_item){.id = change.message});
         }
     }

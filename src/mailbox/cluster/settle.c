@@ -183,28 +183,72 @@ static int list_rows(struct settling *s, struct ph_error *err)
     return result;
 }
 
-/* ---- Flags. In profile lwt, a conditional statement changes them in the primary row first ---- */
+/* ---- Flags. They change in the primary row first ---- */
 
 struct comparing {
     struct settling *settling;
     const struct ph_message_state *state;
     struct ph_plan plan;
     PH_ARRAY(struct ph_news_item) changed;
+    PH_ARRAY(struct ph_message_viewed) differing; /* in profile deferred */
 };
+
+static void project_flags(struct comparing *c, const struct ph_message_state *state,
+                          const struct ph_flag_change *change)
+{
+    ph_store_message_state_project(&c->plan, state, change, state->row.written_us);
+    ph_array_push(&c->changed, (struct ph_news_item){.id = state->row.message_id, .uid = state->row.uid});
+}
+
+static bool find_difference(struct comparing *c, const struct ph_message_state *state,
+                            const struct ph_message_viewed *listed, struct ph_flag_change *out_change)
+{
+    ph_flag_change_find(c->plan.arena, PH_FLAGS_REPLACE, state->kept.flags, state->kept.keywords,
+                        PH_RIGHTS_ALL, listed->flags, listed->keywords, out_change);
+    return !ph_flag_change_is_empty(out_change);
+}
 
 static int compare_flags(const struct ph_message_viewed *listed, void *ctx, struct ph_error *err)
 {
     struct comparing *c = ctx;
     const struct ph_message_state *state = c->state;
+    struct ph_flag_change change;
     (void)err;
-    if (state->exists && state->has_modseq && state->row.modseq > listed->modseq) {
-        struct ph_flag_change change;
-        ph_flag_change_find(c->plan.arena, PH_FLAGS_REPLACE, state->kept.flags, state->kept.keywords,
-                            PH_RIGHTS_ALL, listed->flags, listed->keywords, &change);
-        ph_store_message_state_project(&c->plan, state, &change, state->row.written_us);
-        ph_array_push(&c->changed, (struct ph_news_item){.id = state->row.message_id, .uid = state->row.uid});
+    if (!state->exists) {
+        return PH_OK;
+    }
+    const bool differs = find_difference(c, state, listed, &change);
+    if (c->settling->mailboxes->caps.has_conditional_copies) {
+        if (state->has_modseq && state->row.modseq > listed->modseq) {
+            project_flags(c, state, &change);
+        }
+    } else if (differs) {
+        struct ph_message_viewed copy = *listed;
+        copy.uid = state->row.uid;
+        copy.keywords = ph_arena_bytes(c->plan.arena, listed->keywords);
+        ph_array_push(&c->differing, copy);
     }
     return PH_OK;
+}
+
+/* In profile deferred, no MODSEQ tells which row is newer, and a listing may arrive before its primary row. A primary row that is
+ * read from all datacenters after the listing has every change that the listing has. */
+static int confirm_differences(struct comparing *c, struct ph_error *err)
+{
+    struct settling *s = c->settling;
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < c->differing.count; i++) {
+        const struct ph_message_viewed *listed = &c->differing.items[i];
+        struct ph_message_state state = {0};
+        struct ph_flag_change change;
+        result = ph_store_message_state_get_sure(s->mailboxes->db, &s->write->mailbox, &listed->message_id,
+                                                 &listed->uid, 1, &s->arena, &state, err);
+        if (result == PH_OK && state.exists && find_difference(c, &state, listed, &change)) {
+            state.has_modseq = false; /* the listing's is assigned by readers */
+            project_flags(c, &state, &change);
+        }
+    }
+    return result;
 }
 
 static int take_listed_flags(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
@@ -222,10 +266,11 @@ static struct ph_db_read read_listed(const struct ph_message_row *row, struct ph
     return read;
 }
 
-static int list_flags(struct settling *s, struct ph_error *err)
+static int list_flags(struct settling *s, bool may_wait, struct ph_error *err)
 {
     const size_t count = s->rows.count;
-    if (count == 0 || !s->mailboxes->caps.has_conditional_copies) {
+    if (count == 0 ||
+        !(s->mailboxes->caps.has_conditional_copies || s->mailboxes->caps.assigns_uids_on_read)) {
         return PH_OK;
     }
     struct comparing c = {.settling = s};
@@ -236,12 +281,15 @@ static int list_flags(struct settling *s, struct ph_error *err)
         reads[i] = read_listed(&s->rows.items[i].row, &params[3 * i]);
     }
     int result = ph_db_query_each(s->mailboxes->db, reads, count, NULL, take_listed_flags, &c, err);
+    s->write->needs_all_datacenters |= c.differing.count > 0;
+    result = result == PH_OK && may_wait ? confirm_differences(&c, err) : result;
     if (result == PH_OK && c.changed.count > 0) {
         result = ph_mend_announce(s->mailboxes, &s->write->mailbox, c.changed.items, c.changed.count, &c.plan,
                                   err);
         result = result == PH_OK ? ph_db_apply(s->mailboxes->db, &c.plan, err) : result;
     }
     ph_array_fini(&c.changed);
+    ph_array_fini(&c.differing);
     return result;
 }
 
@@ -367,7 +415,7 @@ int ph_cluster_settle_write(struct ph_mailboxes *mailboxes, struct ph_unfinished
                  : result;
     result = result == PH_OK ? complete_expunges(&s, err) : result;
     result = result == PH_OK ? list_rows(&s, err) : result;
-    result = result == PH_OK ? list_flags(&s, err) : result;
+    result = result == PH_OK ? list_flags(&s, may_wait, err) : result;
     result = result == PH_OK ? find_stale(&s, err) : result;
     /* In profile lwt, every read has waited for the other datacenters already. */
     result =

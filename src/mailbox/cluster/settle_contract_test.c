@@ -203,7 +203,7 @@ int main(void)
         TEST(listings_without_a_primary_row_are_removed),
         TEST(a_message_stays_in_the_maildrop_while_it_has_a_row),
     };
-    const struct CMUnitTest of_lwt[] = {TEST(flags_that_only_the_primary_row_has_are_listed)};
+    const struct CMUnitTest of_imap[] = {TEST(flags_that_only_the_primary_row_has_are_listed)};
 #undef TEST
     int failed = 0;
     for (unsigned i = 0; i < ph_test_engine_count; i++) {
@@ -212,8 +212,8 @@ int main(void)
         if (!traits.is_local) {
             failed += cmocka_run_group_tests_name(engine->name, of_all, NULL, NULL);
         }
-        if (!traits.is_local && traits.has_conditions) {
-            failed += cmocka_run_group_tests_name(engine->name, of_lwt, NULL, NULL);
+        if (!traits.is_local && (traits.has_conditions || traits.is_deferred)) {
+            failed += cmocka_run_group_tests_name(engine->name, of_imap, NULL, NULL);
         }
     }
     return failed;

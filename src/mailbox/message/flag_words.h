@@ -20,4 +20,10 @@ void ph_flag_change_find(struct ph_arena *arena, enum ph_flags_how how, unsigned
                          struct ph_bytes keywords, unsigned rights, unsigned now, struct ph_bytes had,
                          struct ph_flag_change *out_change);
 
+static inline bool ph_flag_change_is_empty(const struct ph_flag_change *change)
+{
+    return change->set == 0 && change->cleared == 0 && change->added_keywords.len == 0 &&
+           change->removed_keywords.len == 0;
+}
+
 #endif

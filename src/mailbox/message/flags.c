@@ -16,6 +16,7 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/expunge_log.h"
 #include "mailbox/message/flag_words.h"
+#include "mailbox/message/unfinished.h"
 #include "mailbox/news.h"
 #include "net/pool.h"
 
@@ -44,8 +45,7 @@ static bool find_change(struct flagging *f, const struct ph_message_state *seen,
 {
     ph_flag_change_find(&f->arena, f->how, f->flags, f->keywords, f->rights, seen->kept.flags,
                         seen->kept.keywords, out_change);
-    return out_change->set != 0 || out_change->cleared != 0 || out_change->added_keywords.len > 0 ||
-           out_change->removed_keywords.len > 0;
+    return !ph_flag_change_is_empty(out_change);
 }
 
 static uint64_t timestamp_for(const struct flagging *f, const struct ph_message_state *seen)
@@ -98,6 +98,10 @@ static int finish_batch(struct flagging *f, struct batch *batch, struct ph_plan 
     }
     int result = uids->number(uids, plan, f->mailbox, NULL, batch->slots, slot_count, err);
     ph_news_flagged(f->mailboxes, plan, f->mailbox, batch->items, batch->count, batch->slots[0].modseq);
+    if (f->mailboxes->caps.assigns_uids_on_read) { /* profile lwt has intents (mailbox/changes/intent.h) */
+        ph_unfinished_watch(f->mailboxes, &(struct ph_unfinished){*f->mailbox, batch->items, batch->count},
+                            plan);
+    }
     return result;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Completes additions and removals of messages that were interrupted on Cassandra, so that all listings and counts agree again.
+ * Completes additions, removals and flag changes of messages that were interrupted on Cassandra, so that all listings and counts agree again.
  *
  * The writer does that in the background when its plan fails. If it was killed, the next reader of the account's change log does,
  * because the plan's entry is not marked as done. A plan that was killed before it had an entry has changed nothing that clients

@@ -299,8 +299,7 @@ static bool find_change(struct ph_view_writer *change, const struct ph_view_mess
         .keywords = out_change->keywords,
         .is_undeleted = (now->flags & out_change->cleared & PH_FLAG_DELETED) != 0,
     };
-    return out_change->set != 0 || out_change->cleared != 0 || out_change->added_keywords.len > 0 ||
-           out_change->removed_keywords.len > 0;
+    return !ph_flag_change_is_empty(out_change);
 }
 
 static bool build_store(struct ph_view_writer *change, struct ph_error *err, int *out_result)
