@@ -50,6 +50,7 @@ sources = files(
   'operations/accounts/domain_references.c',
   'operations/accounts/domain_remove.c',
   'operations/accounts/domain_rename.c',
+  'operations/accounts/invitation.c',
   'operations/accounts/ldap.c',
   'operations/accounts/lifecycle.c',
   'operations/accounts/lockout.c',

@@ -120,7 +120,7 @@ def test_the_operations_of_each_role(server):
     assert reading(auditor) == reading(helpdesk) == {"message list", "sieve get"}  # ids and sizes; filters
     assert {name for name in changing(helpdesk) if not name.startswith(("second-factor ", "support "))} == {
         "user passwd", "user suspend", "user resume", "user lockdown", "user revoke-tokens", "app-password revoke", "lockout clear",
-        "deleted restore", "vacation set", "vacation end", "queue retry"}
+        "user invite", "deleted restore", "vacation set", "vacation end", "queue retry"}
     assert changing(compliance) == {"hold add", "hold remove", "retention set", "retention remove", "retention apply"}
     assert reading(compliance) >= {"search account", "account export", "message show", "deleted list"}
 

@@ -15,6 +15,7 @@ NOT_DRAWN = {
         "import begin, import put, import sweep, import subscribe, import script, import setting, import user, user import, "
         "alias import, account import, backup record, search delete, mailbox recover",
     "only the admin API calls it": "mailbox subscribe-all, task forget",
+    "its link leads to the self-service page, which is not simulated": "user invite",
     "it needs a named administrator's session": "support grant, support revoke",
     "the model has no groups and no mailboxes without an owner": "poster add, poster remove, shared-mailbox create",
     "the model's accounts all have one domain": "domain rename",

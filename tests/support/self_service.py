@@ -9,6 +9,7 @@ import json
 import poplib
 import socket
 import ssl
+from urllib.parse import unquote
 
 import pytest
 
@@ -299,5 +300,26 @@ def check_logins(first, second):
     assert first.cli("user", "logins", renamed, check=False).returncode != 0
 
 
-CHECKS = [check_sessions, check_password, check_app_passwords, check_out_of_office, check_forwarding, check_deleted_mail,
+def invitation_of(link):
+    return {"invitation": unquote(link.strip().partition("/account/#/invitation/")[2])}
+
+
+def check_invitation(first, second):
+    user, page = "invited@example.org", Page(second)
+    link = invitation_of(first.cli("user", "add", user, "--invite").stdout.decode())
+    other = invitation_of(cli(first, "user", "invite", user, "--for", "2h")["link"])
+    until(lambda: page.send("POST", "invitation", link)[0] == 200)
+    assert page.call("POST", "invitation", link)["user"] == user
+    # The link is no session, and a session is no link.
+    assert not Page(second, link["invitation"]).is_signed_in()
+    assert not Page(second, link["invitation"].removeprefix("invite_")).is_signed_in()
+    assert page.refusal("POST", "invitation/accept", link | {"new": "short"}).startswith("400 the new password must have")
+    page.call("POST", "invitation/accept", link | {"new": PASSWORD})
+    token = Page(second).sign_in(user).token
+    for used in (link, other, {"invitation": token}, {"invitation": "invite_" + token}, {}):
+        assert page.refusal("POST", "invitation/accept", used | {"new": "a thief's password"}).startswith("403 this link has expired")
+    assert sign_in_status(second, user) == 200
+
+
+CHECKS = [check_sessions, check_invitation, check_password, check_app_passwords, check_out_of_office, check_forwarding, check_deleted_mail,
           check_senders, check_junk, check_logins]  # fmt: skip

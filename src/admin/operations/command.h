@@ -100,6 +100,8 @@
     X(ROLE, "--role", 0, "ROLE", "administrator, helpdesk, auditor or compliance")                            \
     X(NO_ALIAS, "--no-alias", 0, NULL, "do not keep the old address as an alias")                             \
     X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
+    X(INVITE, "--invite", 0, NULL,                                                                            \
+      "print a link with which the user sets the password, as user invite does")                              \
     X(NETWORKS, "--networks", 0, "LIST",                                                                      \
       "networks from which the user may log in, such as 192.0.2.0/24; or all")                                \
     X(FOR, "--for", 0, "DURATION", "how long the grant lasts, such as 30m; default 1h, at most 24h")          \

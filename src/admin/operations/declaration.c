@@ -3,6 +3,7 @@
 
 #include "admin/operations/accounts/administrators.h"
 #include "admin/operations/accounts/domain.h"
+#include "admin/operations/accounts/invitation.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/support.h"
 #include "admin/operations/accounts/user_details.h"

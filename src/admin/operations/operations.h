@@ -97,6 +97,8 @@ struct ph_admin {
     bool is_handing_over; /* this is `mirror handover`, which refuses them too */
     const struct ph_config *config;
     json_t *(*collect_site)(const struct ph_config *config); /* app/storage/site_files.h; may be NULL */
+    /* Returns the URL of the self-service page, or NULL if it is not served. */
+    const char *(*account_page)(const struct ph_config *config, struct ph_arena *arena);
     /* Reloads the configuration, and appends the changed keys that need a restart to RESTART_KEYS. NULL: no server. */
     int (*reload)(void *server, json_t *restart_keys, struct ph_error *err);
     void *server;

@@ -52,20 +52,38 @@ export async function overview() {
   ];
 }
 
+const SECRET = { type: "password", required: true, autocomplete: "new-password" };
+
+const newPasswordFields = (account) => [
+  field("new", "New password", { ...SECRET, hint: `At least ${account.password_min_length} characters.` }),
+  field("repeated", "Repeat the new password", SECRET),
+];
+
+function newPassword(data) {
+  if (data.get("new") !== data.get("repeated")) throw new Error("The two new passwords differ.");
+  return data.get("new");
+}
+
+// The view of the link that `user invite` prints.
+export async function invitation(token, done) {
+  const account = await request("POST", "invitation", { invitation: token });
+  return [paragraph(`Choose the password of ${account.user}.`), form([
+    element("input", { autocomplete: "username", value: account.user, hidden: true }),
+    ...newPasswordFields(account),
+  ], "Set password", (data) => request("POST", "invitation/accept", { invitation: token, new: newPassword(data) }).then(done))];
+}
+
 export function password(account) {
   if (!account.can_change_password) {
     return [paragraph("Your password is kept in your organisation's directory, so it cannot be changed here. Change it as you do for your other work accounts, or ask your administrator.")];
   }
-  const secret = { type: "password", required: true, autocomplete: "new-password" };
   return [paragraph(account.needs_app_password ? "" : "Your mail programs will ask for the new password. ", "App passwords stay valid."), form([
     element("input", { autocomplete: "username", value: account.user, hidden: true }), // for password managers
-    field("current", "Current password", { ...secret, autocomplete: "current-password" }),
-    field("new", "New password", { ...secret, hint: `At least ${account.password_min_length} characters.` }),
-    field("repeated", "Repeat the new password", secret),
+    field("current", "Current password", { ...SECRET, autocomplete: "current-password" }),
+    ...newPasswordFields(account),
   ], "Change password", async (data, made) => {
-    if (data.get("new") !== data.get("repeated")) throw new Error("The two new passwords differ.");
     const before = session.get();
-    const { token } = await request("POST", "password", { current: data.get("current"), new: data.get("new") });
+    const { token } = await request("POST", "password", { current: data.get("current"), new: newPassword(data) });
     if (session.get() === before) session.set(token);
     made.reset();
     report("Your password has been changed.");

@@ -2,7 +2,7 @@
 
 import { paragraph, report, request, session } from "./client.js";
 import { button, element } from "./page.js";
-import { appPasswords, mailProgram, overview, password } from "./access.js";
+import { appPasswords, invitation, mailProgram, overview, password } from "./access.js";
 import { junk, senders } from "./junk.js";
 import { logins } from "./logins.js";
 import { deleted, forwarding, outOfOffice } from "./mail.js";
@@ -28,6 +28,8 @@ const VIEWS = [
   ["#/mail-program", "Mail program", mailProgram],
 ];
 
+const INVITATION = "#/invitation/";
+
 const main = document.getElementById("view");
 const sections = document.getElementById("sections");
 const signOut = document.getElementById("sign-out");
@@ -51,7 +53,28 @@ function showSignIn(reason) {
   main.querySelector("input").focus();
 }
 
+async function showInvitation() {
+  const turn = ++latest;
+  sections.hidden = signOut.hidden = true;
+  user.replaceChildren();
+  const done = () => {
+    history.replaceState(null, "", "#/");
+    session.end("Your password is set. Sign in with it.");
+  };
+  let children;
+  try {
+    children = await invitation(decodeURIComponent(location.hash.slice(INVITATION.length)), done);
+  } catch (failure) {
+    const text = failure instanceof URIError ? "This link is incomplete. Copy all of it." : failure.message;
+    children = [element("p", { class: "error", role: "alert" }, text), element("a", { href: "#/" }, "Sign in")];
+  }
+  if (turn !== latest) return;
+  display("Set your password", children);
+  main.querySelector("input[type=password]")?.focus();
+}
+
 async function show() {
+  if (location.hash.startsWith(INVITATION)) return showInvitation();
   if (!session.get()) return showSignIn();
   const turn = ++latest;
   const [hash, title, view] = VIEWS.find((entry) => entry[0] === location.hash) ?? VIEWS[0];

@@ -44,6 +44,7 @@ typedef int ph_account_handler(struct ph_account_call *call);
 
 /* sign_in.c */
 ph_account_handler ph_account_sign_in, ph_account_sign_out, ph_account_get, ph_account_change_password;
+ph_account_handler ph_account_invitation, ph_account_invitation_accept;
 ph_account_handler ph_account_second_factor, ph_account_second_factor_on, ph_account_second_factor_off,
     ph_account_recovery_codes;
 /* sso.c */

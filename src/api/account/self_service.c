@@ -31,6 +31,8 @@ static const struct route {
     {"POST", "api/session/sso/start", ph_account_sso_start},
     {"POST", "api/session/sso", ph_account_sso_finish},
     {"DELETE", "api/session", ph_account_sign_out},
+    {"POST", "api/invitation", ph_account_invitation},
+    {"POST", "api/invitation/accept", ph_account_invitation_accept},
     {"GET", "api/account", ph_account_get},
     {"POST", "api/password", ph_account_change_password},
     {"GET", "api/second-factor", ph_account_second_factor},
@@ -160,7 +162,8 @@ static const struct ph_console_file *find_file(const struct ph_http_request *req
 static bool needs_session(const struct route *route)
 {
     return route->run != ph_account_sign_in && route->run != ph_account_sso &&
-           route->run != ph_account_sso_start && route->run != ph_account_sso_finish;
+           route->run != ph_account_sso_start && route->run != ph_account_sso_finish &&
+           route->run != ph_account_invitation && route->run != ph_account_invitation_accept;
 }
 
 static bool has_body(const struct route *route)

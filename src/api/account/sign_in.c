@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions and the password, on top of api/sign_in.h. */
 #include "account/directory/directory.h"
+#include "admin/operations/accounts/invitation.h"
 #include "api/account/call-private.h"
 #include "auth/credential/second_factor.h"
 #include "base/utf8.h"
@@ -129,4 +130,50 @@ int ph_account_change_password(struct ph_account_call *call)
             ph_account_run(call, &(struct ph_account_operation){.name = "user passwd", .secret = password});
     }
     return result == PH_OK ? ph_page_begin_session(&page, call->session.user, call->session.via) : result;
+}
+
+/* Sets the call's session from the invitation in the body. */
+static int find_invitation(struct ph_account_call *call)
+{
+    struct ph_page_call page = ph_account_page_call(call);
+    struct ph_bytes token = {0};
+    page.page = PH_WEB_INVITATION;
+    int result = ph_account_text(call, "invitation", &token);
+    result = result == PH_OK ? ph_page_authenticate(&page, token) : result;
+    if (result == PH_OK &&
+        !ph_bytes_eq(call->session.via,
+                     ph_invitation_via(call->admin->accounts, call->session.user, &call->arena))) {
+        result = PH_EDENIED;
+    }
+    return result == PH_EDENIED
+               ? ph_fail(
+                     call->err, PH_EDENIED,
+                     "this link has expired, was already used, or does not work from here; ask your administrator for a new one")
+               : result;
+}
+
+int ph_account_invitation(struct ph_account_call *call)
+{
+    const int result = find_invitation(call);
+    if (result == PH_OK) {
+        json_object_update_new(call->answer,
+                               json_pack("{s:o, s:i}", "user", ph_account_string(call->session.user),
+                                         "password_min_length", (int)call->service->password_min_length));
+    }
+    return result;
+}
+
+/* It begins no session, so a second factor is still needed to sign in. */
+int ph_account_invitation_accept(struct ph_account_call *call)
+{
+    struct ph_bytes password = {0};
+    int result = find_invitation(call);
+    result = result == PH_OK ? ph_account_text(call, "new", &password) : result;
+    if (result == PH_OK && password.len == 0) {
+        return ph_fail(call->err, PH_EINVALID, "enter a new password");
+    }
+    result = result == PH_OK ? check_new_password(call, PH_BYTES(""), password) : result;
+    return result == PH_OK ? ph_account_run(call, &(struct ph_account_operation){.name = "user passwd",
+                                                                                 .secret = password})
+                           : result;
 }

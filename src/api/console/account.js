@@ -6,6 +6,7 @@ import { pagedList, section } from "./list.js";
 import { actions, badge, brief, card, copyable, facts, paragraph, table, time } from "./page.js";
 import { ask, get, path } from "./server.js";
 import { may } from "./session.js";
+import { createInvitation, showInvitation } from "./users.js";
 
 const SECOND_FACTORS = { totp: "Authenticator app", oidc: "At the identity provider" };
 
@@ -22,6 +23,12 @@ function credentials(context, account) {
       text: "Their sessions end. App passwords and tokens stay valid.",
       fields: [["password", "New password", { type: "password", autocomplete: "new-password" }]],
       run: (values) => ask("PUT", `${path("users", name)}?force`, values),
+    }),
+    action(context, "user invite", "Create reset link", {
+      verb: "Create",
+      text: "The user sets a new password with the link. The old one stays valid until then.",
+      run: () => createInvitation(name),
+      then: showInvitation,
     }),
     action(context, "user set", "Limit logins", {
       verb: "Save",

@@ -1,9 +1,9 @@
 // Lists of users: of all domains, or of one.
 
-import { action } from "./actions.js";
+import { action, inform } from "./actions.js";
 import { userLink } from "./links.js";
 import { pagedList } from "./list.js";
-import { badge, brief, detail, heading, meter, octets, time } from "./page.js";
+import { badge, brief, copyable, detail, heading, meter, octets, paragraph, time } from "./page.js";
 import { ask, get, path } from "./server.js";
 import { may } from "./session.js";
 
@@ -14,17 +14,28 @@ export function userState(account) {
   return account.suspended ? badge("Suspended", "error") : badge("Active", "good");
 }
 
+export const createInvitation = (name) => ask("POST", path("users", name, "invitation"));
+
+export const showInvitation = ({ user, link, until }) => inform("Password link",
+  paragraph(`Give this link to ${user}. It works once, until `, time(until), ", and is shown only now."), copyable("the link", link));
+
 export const addUser = (context, domain) => action(context, "user add", "Add user", {
   isPrimary: true,
   verb: "Add",
   fields: [["name", "Address", { placeholder: `name@${domain ?? "example.org"}`, hint: domain && `The part before @${domain} is enough.` }],
-    ["password", "Password", { type: "password", autocomplete: "new-password" }]],
+    ["password", "Password", { type: "password", autocomplete: "new-password", required: false, hint: "Leave it empty to get a link with which the user sets it." }]],
   async run({ name, password }) {
     const address = name.includes("@") || !domain ? name : `${name}@${domain}`;
-    await ask("PUT", path("users", address), { password });
-    return address;
+    await ask("PUT", path("users", address), { password: password || crypto.getRandomValues(new Uint32Array(8)).join("-") });
+    const invitation = password ? null : await createInvitation(address).catch((failure) => {
+      throw new Error(`${address} was added, but has no link. Set the password on the user's page. ${failure.message}`);
+    });
+    return { address, invitation };
   },
-  then: (address) => context.go(`#${path("users", address)}`),
+  async then({ address, invitation }) {
+    if (invitation) await showInvitation(invitation);
+    context.go(`#${path("users", address)}`);
+  },
 });
 
 // A user whose details cannot be read is still listed.

@@ -171,6 +171,11 @@ int ph_input_script_option(const struct ph_cli_call *call, struct ph_spool *cont
 
 int ph_input_content(const struct ph_cli_call *call, struct ph_spool *content, struct ph_error *err)
 {
+    if (ph_cli_has(call, PH_CLI_INVITE)) {
+        return ph_cli_has(call, PH_CLI_PASSWORD_STDIN)
+                   ? ph_fail(err, PH_EINVALID, "give either --invite or --password-stdin")
+                   : PH_OK;
+    }
     switch (call->command->content) {
     case PH_CLI_CONTENT_NEW_PASSWORD:
     case PH_CLI_CONTENT_PASSWORD: return read_password(call, content, err);

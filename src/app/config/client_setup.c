@@ -3,7 +3,35 @@
 
 #include <openssl/sha.h>
 
-enum { POLICY_MAX_BYTES = 65536, DEFAULT_MAX_AGE_SECONDS = 604800, ID_BYTES = 6 };
+#include "autoconfig/settings.h"
+
+enum { POLICY_MAX_BYTES = 65536, DEFAULT_MAX_AGE_SECONDS = 604800, ID_BYTES = 6, HTTPS_PORT = 443 };
+
+const char *ph_config_account_page(const struct ph_config *config, struct ph_arena *arena)
+{
+    const struct ph_config_root *root = config->root;
+    struct ph_mail_settings settings = {0};
+    bool is_served = false;
+    for (size_t i = 0; i < root->listeners_count; i++) {
+        const struct ph_config_listener *listener = &root->listeners[i];
+        is_served |= listener->protocol == PH_CONFIG_PROTOCOL_JMAP;
+        if (listener->protocol == PH_CONFIG_PROTOCOL_JMAP && listener->tls == PH_CONFIG_TLS_IMPLICIT) {
+            ph_mail_settings_add(&settings, PH_MAIL_HTTPS, true, listener->address);
+        }
+    }
+    if (!is_served || !root->self_service.serve_page) {
+        return NULL;
+    }
+    const size_t len = strlen(root->jmap.url);
+    if (len > 0) {
+        return ph_arena_printf(arena, "%s%saccount/", root->jmap.url,
+                               root->jmap.url[len - 1] == '/' ? "" : "/");
+    }
+    const unsigned port = settings.implicit[PH_MAIL_HTTPS].number;
+    return port == 0 || port == HTTPS_PORT
+               ? ph_arena_printf(arena, "https://%s/account/", ph_config_client_host(root))
+               : ph_arena_printf(arena, "https://%s:%u/account/", ph_config_client_host(root), port);
+}
 
 char *ph_config_mta_sts_policy(const struct ph_config_root *root)
 {

@@ -4,6 +4,7 @@
 #define PH_APP_CONFIG_CLIENT_SETUP_H
 
 #include "app/config/config.h"
+#include "base/arena.h"
 
 static inline bool ph_config_has_acme(const struct ph_config_root *root)
 {
@@ -15,6 +16,9 @@ static inline const char *ph_config_client_host(const struct ph_config_root *roo
 {
     return root->autoconfig.hostname[0] != '\0' ? root->autoconfig.hostname : root->hostname;
 }
+
+/* Returns the URL of the self-service page in ARENA, or NULL if this configuration does not serve it. */
+const char *ph_config_account_page(const struct ph_config *config, struct ph_arena *arena);
 
 /* Returns the MTA-STS policy (RFC 8461 section 3.2). The caller frees it. */
 char *ph_config_mta_sts_policy(const struct ph_config_root *root);

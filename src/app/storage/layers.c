@@ -12,6 +12,7 @@
 #include "account/guards.h"
 #include "admin/audit/audit.h"
 #include "admin/health/disk_holders.h"
+#include "app/config/client_setup.h"
 #include "app/config/sender_auth.h"
 #include "app/server/router.h"
 #include "app/setup/dns_check.h"
@@ -680,6 +681,7 @@ struct ph_admin ph_layers_admin(const struct ph_layers *layers)
         .load_routes = ph_app_routes_new,
         .config = layers->config,
         .collect_site = ph_site_files_collect,
+        .account_page = ph_config_account_page,
         .queue = layers->queue,
         .clock = &ph_clock_system,
         .log = layers->log,

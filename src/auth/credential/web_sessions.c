@@ -45,11 +45,16 @@ int ph_password_stamp_get(struct ph_db *db, struct ph_bytes user, struct ph_pass
 /* The stored hash covers the prefix too, so a token cannot be taken to the other page. */
 static struct ph_bytes prefix_of(enum ph_web_page page)
 {
-    return page == PH_WEB_CONSOLE ? PH_BYTES("console_") : PH_BYTES("");
+    static const char *const prefixes[] = {
+        [PH_WEB_SELF_SERVICE] = "", [PH_WEB_CONSOLE] = "console_", [PH_WEB_INVITATION] = "invite_"};
+    return ph_bytes_str(prefixes[page]);
 }
 
 enum ph_web_page ph_web_token_page(struct ph_bytes token)
 {
+    if (ph_bytes_starts(token, prefix_of(PH_WEB_INVITATION))) {
+        return PH_WEB_INVITATION;
+    }
     return ph_bytes_starts(token, prefix_of(PH_WEB_CONSOLE)) ? PH_WEB_CONSOLE : PH_WEB_SELF_SERVICE;
 }
 

@@ -16,7 +16,8 @@
 #define PH_WEB_PROTOCOL "account"
 #define PH_CONSOLE_PROTOCOL "console"
 
-enum ph_web_page { PH_WEB_SELF_SERVICE, PH_WEB_CONSOLE };
+/* A session of PH_WEB_INVITATION is the link of `user invite`. It can only set the password. */
+enum ph_web_page { PH_WEB_SELF_SERVICE, PH_WEB_CONSOLE, PH_WEB_INVITATION };
 
 static inline const char *ph_web_protocol(enum ph_web_page page)
 {

@@ -107,7 +107,7 @@ int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_by
     return result;
 }
 
-static int check_has_local_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
     if (ph_accounts_directory(accounts) == NULL) {
         return ph_store_user_check(ph_accounts_db(accounts), user, err);
@@ -127,7 +127,7 @@ int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, str
     struct ph_user_row row = {0};
     ph_arena_init(&arena, 0);
     int result = ph_user_canonical(accounts, user, &arena, &row.name, err);
-    result = result == PH_OK ? check_has_local_password(accounts, row.name, err) : result;
+    result = result == PH_OK ? ph_user_check_local_password(accounts, row.name, err) : result;
     result = result == PH_OK ? ph_user_hash_password(accounts, password, &arena, &row, err) : result;
     result =
         result == PH_OK ? ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err) : result;

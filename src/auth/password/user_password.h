@@ -17,6 +17,9 @@ int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password
 
 int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                 struct ph_error *err) PH_MUST_USE;
+/* Returns PH_EDENIED if the directory has the password of USER (canonical), and PH_ENOTFOUND if there is no such user. */
+int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_bytes user,
+                                 struct ph_error *err) PH_MUST_USE;
 int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                          struct ph_error *err) PH_MUST_USE;
 /* Replaces the hash in SEEN with a current one of PREPARED, the same password. A password that was set since the Unix time SEEN_US,

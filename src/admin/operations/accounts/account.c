@@ -7,6 +7,7 @@
 #include "admin/account/account_data.h"
 #include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/domain.h"
+#include "admin/operations/accounts/invitation.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/missing_target.h"
 #include "admin/operations/narrowing.h"
@@ -91,7 +92,7 @@ static int add_user(struct ph_operation *op, struct ph_bytes password)
 
 int ph_op_user_add(struct ph_operation *op)
 {
-    return with_password(op, add_user);
+    return ph_op_flag(op, "invite") ? ph_op_add_invited(op, add_user) : with_password(op, add_user);
 }
 
 static int set_password(struct ph_operation *op, struct ph_bytes password)
