@@ -239,7 +239,42 @@ def check_filing_into_another_users_mailbox(one, _):
     assert [box["name"] for box in ask(one, "mailbox", "list", ann)] == ["INBOX"]
 
 
+def check_a_group_follows_its_domain(one, other):
+    [owner] = users(one, "owner")
+    old, new = (f"{name}{next(numbers)}.example" for name in ("old", "new"))
+    ann, bob, cat, desk, everyone = (f"{name}@{old}" for name in ("ann", "bob", "cat", "desk", "all"))
+
+    def counts(*names):
+        return [len(ask(one, "message", "list", name)) for name in names]
+
+    one.domain_add(old)
+    one.user_add(ann, PASSWORD)
+    refusal = one.cli("alias", "add", "--type", "group", everyone, "@example.org", check=False)
+    assert b"only its own domain" in refusal.stderr
+    one.alias_add(everyone, f"@{old}", "group")
+    one.cli("mailbox", "create", owner, "Notices")
+    one.cli("mailbox", "grant", owner, "Notices", f"group={everyone}", "lr")
+    for newcomer in (bob, cat):
+        one.user_add(newcomer, PASSWORD)
+    one.cli("shared-mailbox", "create", desk, everyone)
+    one.cli("user", "leave", cat, "--forward", owner)
+    assert deliver(one, everyone) == 250
+    assert counts(ann, bob) == [1, 1]
+    assert [name for name in (cat, desk, owner) if one.cli("message", "list", name, check=False).stdout] == []
+    with Session(other, bob) as member, Session(other, *users(one, "stranger")) as stranger:
+        settle(one, other, lambda: listed(member, owner) == {"Notices"})
+        assert listed(stranger, owner) == set()
+
+    one.cli("domain", "rename", old, new, "--yes")
+    assert ask(one, "alias", "list", f"all@{new}") == [{"address": f"all@{new}", "target": f"@{new}", "type": "group"}]
+    assert deliver(one, everyone) == 250
+    assert counts(f"ann@{new}", f"bob@{new}") == [2, 2]
+    one.cli("alias", "remove", "--type", "group", f"all@{new}", f"@{new}")
+    assert deliver(one, f"all@{new}") == 550
+
+
 CHECKS = [
+    check_a_group_follows_its_domain,
     check_filing_into_another_users_mailbox,
     check_rights_follow_the_members,
     check_a_reused_group_address_is_reported,

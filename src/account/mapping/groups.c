@@ -4,6 +4,7 @@
 
 #include "account/account_state.h"
 #include "account/directory/directory-private.h"
+#include "account/domain_settings.h"
 #include "account/user_name.h"
 #include "base/array.h"
 #include "base/map.h"
@@ -20,6 +21,7 @@ struct search {
     PH_ARRAY(struct ph_bytes) addresses;
     struct ph_bytes wanted;
     unsigned mappings;
+    bool follows_domain;
     bool is_found;
 };
 
@@ -40,11 +42,22 @@ static void add_address(struct search *search, struct ph_bytes address)
     }
 }
 
+bool ph_domain_group_includes(struct ph_accounts *accounts, struct ph_bytes user)
+{
+    return !ph_account_state_get(accounts->states, PH_ACCOUNT_CLOSED, user, NULL, NULL) &&
+           !ph_account_state_get(accounts->states, PH_ACCOUNT_SHARED, user, NULL, NULL);
+}
+
 static int add_target(const struct ph_mapping *mapping, void *ctx)
 {
     struct search *search = ctx;
     struct ph_bytes target;
-    if (mapping->type != PH_MAPPING_FORWARD) {
+    if (ph_mapping_follows_domain(mapping)) {
+        search->mappings++;
+        search->follows_domain = true;
+        search->is_found |= ph_bytes_eq(ph_domain_of(search->wanted), ph_bytes_from(mapping->target, 1)) &&
+                            ph_domain_group_includes(search->accounts, search->wanted);
+    } else if (mapping->type != PH_MAPPING_FORWARD) {
         search->mappings++;
         if (ph_address_canonical(mapping->target, &search->arena, &target, NULL) == PH_OK) {
             add_address(search, target);
@@ -95,7 +108,7 @@ int ph_group_check(struct ph_accounts *accounts, struct ph_bytes group, struct p
     struct search search = {.accounts = accounts, .seen.arena = &search.arena};
     ph_arena_init(&search.arena, 0);
     const int result = add_targets(&search, group, err);
-    const bool has_targets = search.addresses.count > 0;
+    const bool has_targets = search.addresses.count > 0 || search.follows_domain;
     ph_array_fini(&search.addresses);
     ph_arena_fini(&search.arena);
     return result != PH_OK || has_targets ? result : PH_ENOTFOUND;

@@ -17,7 +17,9 @@
 #include "account/address.h"
 #include "account/listing.h"
 #include "account/mapping/alias_target.h"
+#include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
+#include "store/account/account_index.h"
 #include "store/account/mapping.h"
 
 static const struct {
@@ -43,9 +45,28 @@ static bool is_domain(struct ph_bytes name)
     return name.len > 0 && name.ptr[0] == '@';
 }
 
-/* False for a type that is not ours. */
+/* Returns "@domain". */
+static struct ph_bytes domain_part(struct ph_bytes address)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    return ph_address_split(address, &local, &domain) ? ph_bytes_from(address, local.len) : PH_BYTES("");
+}
+
+bool ph_mapping_follows_domain(const struct ph_mapping *mapping)
+{
+    return mapping->type == PH_MAPPING_GROUP && is_domain(mapping->target) &&
+           ph_bytes_eq(mapping->target, domain_part(mapping->source));
+}
+
+/* False for a type that is not ours. *OUT_MAPPING has its source already. */
 static bool parse_mapping(struct ph_bytes text, struct ph_arena *arena, struct ph_mapping *out_mapping)
 {
+    if (ph_bytes_eq(text, PH_BYTES(PH_MAPPING_STORED_USERS))) {
+        out_mapping->type = PH_MAPPING_GROUP;
+        out_mapping->target = domain_part(out_mapping->source);
+        return true;
+    }
     if (ph_bytes_eq(text, ph_bytes_str(DISCARD))) {
         out_mapping->type = PH_MAPPING_ALIAS;
         out_mapping->target = PH_BYTES(PH_MAPPING_DISCARD);
@@ -73,6 +94,9 @@ static struct ph_bytes format_mapping(const struct ph_mapping *mapping, struct p
 {
     if (discards(mapping)) {
         return ph_bytes_str(DISCARD);
+    }
+    if (ph_mapping_follows_domain(mapping)) {
+        return PH_BYTES(PH_MAPPING_STORED_USERS);
     }
     if (is_domain(mapping->target)) {
         return ph_bytes_str(ph_arena_printf(arena, "%s%.*s", DOMAIN_PREFIX, (int)mapping->target.len - 1,
@@ -224,7 +248,7 @@ int ph_accounts_has_alias(struct ph_accounts *accounts, struct ph_bytes source, 
 {
     struct ph_arena arena;
     struct ph_bytes rest;
-    struct ph_mapping mapping;
+    struct ph_mapping mapping = {.source = source};
     ph_arena_init(&arena, 0);
     *out_has_alias = false;
     int result = ph_accounts_read_mappings(accounts, source, &arena, &rest, err);
@@ -275,14 +299,11 @@ static int list_row(const struct ph_mapping_row *row, struct ph_arena *arena, vo
 {
     const struct listing *listing = ctx;
     struct ph_mapping mapping;
-    if (!parse_mapping(row->mapping, arena, &mapping)) {
-        return PH_OK;
-    }
     const bool is_wildcard = ph_bytes_eq(row->user, PH_BYTES("*"));
     mapping.source = ph_bytes_str(ph_arena_printf(arena, "%.*s@%.*s", is_wildcard ? 0 : (int)row->user.len,
                                                   (const char *)row->user.ptr, (int)row->domain.len,
                                                   (const char *)row->domain.ptr));
-    return listing->each(&mapping, listing->ctx);
+    return parse_mapping(row->mapping, arena, &mapping) ? listing->each(&mapping, listing->ctx) : PH_OK;
 }
 
 int ph_mapping_search(struct ph_accounts *accounts, const struct ph_mapping_search *search,
@@ -331,7 +352,7 @@ static int has_forward(struct ph_accounts *accounts, struct ph_bytes source, str
                        bool *out_has_forward, struct ph_error *err)
 {
     struct ph_bytes rest;
-    struct ph_mapping mapping;
+    struct ph_mapping mapping = {.source = source};
     *out_has_forward = false;
     int result = ph_accounts_read_mappings(accounts, source, arena, &rest, err);
     while (result == PH_OK && next_mapping(&rest, arena, &mapping)) {
@@ -367,6 +388,28 @@ static int check_source(struct ph_accounts *accounts, const struct ph_mapping *m
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
+/* Servers of 0.2.0 ignore the mapping, so a catch-all would get the group's mail. The index is complete once they are gone. */
+static int check_following(struct ph_accounts *accounts, const struct ph_mapping *mapping,
+                           struct ph_error *err)
+{
+    bool is_ready = ph_db_traits(accounts->db)->is_local;
+    if (!ph_bytes_eq(mapping->target, domain_part(mapping->source))) {
+        return ph_fail(err, PH_EINVALID,
+                       "a group can follow only its own domain: add a group of the other domain as a member");
+    }
+    if (accounts->directory != NULL || accounts->is_shared_with_james) {
+        return ph_fail(
+            err, PH_EINVALID,
+            "a group cannot follow a domain with an LDAP directory, or in a keyspace shared with James");
+    }
+    const int result = is_ready ? PH_OK : ph_store_index_is_complete(accounts->db, &is_ready, err);
+    return result != PH_OK || is_ready
+               ? result
+               : ph_fail(
+                     err, PH_EINVALID,
+                     "a group can follow a domain once every server is upgraded: run `posthouse schema finalize`");
+}
+
 static int check_target(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                         struct ph_arena *arena, struct ph_error *err)
 {
@@ -378,9 +421,13 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
                    : ph_fail(err, PH_EINVALID,
                              "only an alias can discard its mail, and not in a keyspace shared with James");
     }
+    if (mapping->type == PH_MAPPING_GROUP && is_domain(mapping->target)) {
+        return check_following(accounts, mapping, err);
+    }
     (void)ph_address_split(mapping->target, &local, &domain);
     if (is_domain(mapping->target) && !is_domain(mapping->source)) {
-        return ph_fail(err, PH_EINVALID, "only a domain can be mapped to a domain");
+        return ph_fail(err, PH_EINVALID,
+                       "only a domain can be mapped to a domain; for all its users, use --type group");
     }
     int result = ph_accounts_check_domain(accounts, domain, err);
     if (result == PH_ENOTFOUND) {
@@ -411,7 +458,7 @@ static int check_capacity(struct ph_accounts *accounts, const struct ph_mapping 
                           struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_bytes rest;
-    struct ph_mapping stored;
+    struct ph_mapping stored = {.source = mapping->source};
     unsigned count = 0;
     int result = ph_accounts_read_mappings(accounts, mapping->source, arena, &rest, err);
     while (result == PH_OK && next_mapping(&rest, arena, &stored)) {
@@ -545,7 +592,7 @@ static int find_spelling(struct ph_accounts *accounts, struct ph_mapping *mappin
                          struct ph_error *err)
 {
     struct ph_bytes rest;
-    struct ph_mapping stored;
+    struct ph_mapping stored = {.source = mapping->source};
     ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, mapping->source);
     const int result = ph_accounts_read_mappings(accounts, mapping->source, arena, &rest, err);
     while (result == PH_OK && next_mapping(&rest, arena, &stored)) {

@@ -24,6 +24,7 @@
 #include "account/account_state.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
+#include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
 #include "account/user_name.h"
 #include "base/map.h"
@@ -206,6 +207,12 @@ static bool is_blocked(const struct expansion *x, struct ph_bytes user)
     return x->gate.is_blocked != NULL && x->gate.is_blocked(x->gate.ctx, user);
 }
 
+static int push_user(struct ph_bytes user, void *ctx)
+{
+    struct expansion *x = ctx;
+    return ph_domain_group_includes(x->accounts, user) ? push(x, user, false, false) : PH_OK;
+}
+
 static int take_mapping(const struct ph_mapping *mapping, void *ctx)
 {
     struct expansion *x = ctx;
@@ -221,6 +228,9 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
         x->has_discard = true;
         x->current->is_live = true;
         return PH_OK;
+    }
+    if (ph_mapping_follows_domain(mapping)) {
+        return ph_user_list(x->accounts, ph_bytes_from(mapping->target, 1), push_user, x, x->err);
     }
     if (is_forward && ph_bytes_eq(mapping->target, x->user)) {
         return deliver_to(x, x->user);

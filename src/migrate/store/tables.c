@@ -2,6 +2,7 @@
 /*
  * The tables that are copied row by row. tests/cli/test_store_migrate.py accounts for every table of both engines.
  */
+#include "account/mapping/groups.h"
 #include "auth/credential/user_tokens.h"
 #include "db/trusted_date.h"
 #include "mailbox/tree/james_names.h"
@@ -39,7 +40,8 @@ static int put_mapping(struct ph_migration *m, const struct ph_uuid *mailbox, co
     const struct ph_bytes mapping = row[2].bytes;
     if (!ph_bytes_starts(mapping, PH_BYTES("alias:")) && !ph_bytes_starts(mapping, PH_BYTES("group:")) &&
         !ph_bytes_starts(mapping, PH_BYTES("forward:")) &&
-        !ph_bytes_starts(mapping, PH_BYTES("domainAlias:")) && !ph_bytes_eq(mapping, PH_BYTES("discard:"))) {
+        !ph_bytes_starts(mapping, PH_BYTES("domainAlias:")) && !ph_bytes_eq(mapping, PH_BYTES("discard:")) &&
+        !ph_bytes_eq(mapping, PH_BYTES(PH_MAPPING_STORED_USERS))) {
         m->options->warning(m->options->ctx,
                             ph_arena_printf(plan->arena,
                                             "the mapping %.*s@%.*s -> %.*s applies only in a keyspace shared "
