@@ -265,7 +265,7 @@ def check_a_group_follows_its_domain(one, other):
         settle(one, other, lambda: listed(member, owner) == {"Notices"})
         assert listed(stranger, owner) == set()
 
-    one.cli("domain", "rename", old, new, "--yes")
+    one.cli("domain", "rename", old, new)
     assert ask(one, "alias", "list", f"all@{new}") == [{"address": f"all@{new}", "target": f"@{new}", "type": "group"}]
     assert deliver(one, everyone) == 250
     assert counts(f"ann@{new}", f"bob@{new}") == [2, 2]
