@@ -10,6 +10,7 @@ sources = files(
   'authors.c',
   'change_feed.c',
   'customers.c',
+  'deputies.c',
   'directory/directory.c',
   'directory/directory_account.c',
   'directory/directory_group.c',

@@ -101,6 +101,7 @@ sources = files(
   'operations/permission.c',
   'operations/permission_limits.c',
   'operations/policy/binding.c',
+  'operations/policy/deputy.c',
   'operations/policy/hold.c',
   'operations/policy/journal_address.c',
   'operations/policy/next_hop.c',

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Group rights and shared mailboxes on SQLite."""
 
+import datetime
+
 import pytest
 
-from support import lifecycle, sharing
+from support import lifecycle, preload, sharing
 from support.lifecycle import ask
 from support.metrics import metrics_of
 from support.posthouse import Server
@@ -66,3 +68,20 @@ def test_a_site_without_group_rights_reads_no_groups(make_server):
     assert cost_of_lsub() > 2
     server.cli("mailbox", "revoke", owner, "INBOX", f"group={team}")
     assert cost_of_lsub() == 2
+
+
+def test_a_deputy_needs_both_scopes_to_send_and_ends_with_the_last_day(make_server, tmp_path):
+    server = make_server(settings=sharing.SETTINGS, listeners=lifecycle.LISTENERS)
+    server.domain_add("example.org")
+    owner, ann = users(server, "owner", "ann")
+    assert lifecycle.deliver(server, owner) == 250
+    tomorrow = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days=1)
+    for name, scopes, status in (("one", "mail", 403), ("two", "accounts", 403), ("both", "mail,accounts", 200)):
+        api = Api(server, ask(server, "token", "create", name, "--scope", scopes)["token"])
+        assert api.status("PUT", f"/policy/deputies/{owner}/{ann}?sendAs=true&until={tomorrow}") == status
+    for days, has_access in ((0, True), (2, False)):
+        server.stop()
+        server.prefix = preload.prefix(preload.CLOCK_OFFSET, tmp_path, CLOCK_OFFSET_SECONDS=days * 86400)
+        server.start()
+        with sharing.Session(server, ann) as imap:
+            assert (bool(sharing.listed(imap, owner)), sharing.may_send_as(server, ann, owner)) == (has_access, has_access)

@@ -5,6 +5,7 @@
 import contextlib
 import itertools
 import re
+import smtplib
 
 from support import lifecycle
 from support.imap import Plain
@@ -273,7 +274,47 @@ def check_a_group_follows_its_domain(one, other):
     assert deliver(one, f"all@{new}") == 550
 
 
+def may_send_as(server, user, address):
+    with smtplib.SMTP(*server.address("submission", "none"), local_hostname="client.example", timeout=60) as smtp:
+        smtp.login(user, PASSWORD)
+        return smtp.mail(address)[0] == 250
+
+
+def check_a_deputy(one, other):
+    owner, ann, bob = users(one, "owner", "ann", "bob")
+    [renamed] = addresses("renamed")
+    for name in ("INBOX", "Orders", "Private"):
+        one.cli("mailbox", "create", owner, name, check=False)
+    one.cli("mailbox", "grant", "--", owner, "Private", f"-{ann}", "lrswite")
+    for words, cause in [((owner,), b"another user"), ((ann, "--until", "2020-01-01"), b"has passed"),
+                         ((ann, "--until", "3d"), b"expected a day"), ((ann, "--until", ""), b"until"), ((renamed,), b"no such user")]:
+        assert cause in one.cli("deputy", "add", owner, *words, check=False).stderr
+    one.cli("deputy", "add", owner, ann, "--send-as", "--until", "2099-01-15")
+    one.cli("deputy", "add", owner, bob, "--read-only")
+    assert [(item["deputy"], item["access"]) for item in ask(one, "deputy", "list", owner)] == [
+        (ann, "write send-as until 2099-01-15"), (bob, "read")]
+    with Session(other, ann) as first, Session(other, bob) as second:
+        settle(one, other, lambda: listed(second, owner) == {"INBOX", "Orders", "Private"})
+        assert listed(first, owner) == listed(first, owner, b"LSUB") == {"INBOX", "Orders"}
+        assert (rights(first, owner), rights(second, owner)) == ("lrswited", "lr")
+        assert (may_send_as(other, ann, owner), may_send_as(other, bob, owner)) == (True, False)
+        with jmap_of(other, ann) as jmap:
+            assert {account["name"] for account in jmap.session()["accounts"].values()} == {ann, owner}
+
+        # The deputy follows the person, not the address.
+        one.cli("user", "rename", owner, renamed, "--no-alias")
+        one.user_add(owner, PASSWORD)
+        assert deliver(one, owner) == 250
+        settle(one, other, lambda: (listed(first, owner), listed(first, renamed)) == (set(), {"INBOX", "Orders"}))
+        assert (may_send_as(other, ann, owner), may_send_as(other, ann, renamed)) == (False, True)
+        one.cli("deputy", "remove", renamed, bob)
+        settle(one, other, lambda: not listed(second, renamed))
+    assert [item["user"] for item in ask(one, "user", "lockdown", ann)["deputy_of"]] == [renamed]
+    assert ask(one, "deputy", "list", renamed) == []
+
+
 CHECKS = [
+    check_a_deputy,
     check_a_group_follows_its_domain,
     check_filing_into_another_users_mailbox,
     check_rights_follow_the_members,

@@ -2,6 +2,7 @@
 #include "admin/account/rule_types.h"
 
 #include "account/address.h"
+#include "account/deputies.h"
 #include "account/directory/directory.h"
 #include "account/identity.h"
 #include "account/user_name.h"
@@ -298,6 +299,20 @@ static int parse_setting(const struct ph_rule_job *job, struct ph_bytes text, st
                        setting->name, INT32_MAX, quoted(job, text));
     }
     rule->value = ph_bytes_str(ph_arena_printf(job->arena, "%u", (unsigned)number));
+    return PH_OK;
+}
+
+static int parse_deputy_access(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
+{
+    struct ph_deputy_access access;
+    if (!ph_deputy_access_parse(text, &access)) {
+        return ph_fail(
+            job->err, PH_EINVALID,
+            "expected read or write, and optionally send-as and a last day, as in \"write send-as until "
+            "2026-12-24\", found %s",
+            quoted(job, text));
+    }
+    rule->value = ph_bytes_str(ph_deputy_access_format(&access, job->arena));
     return PH_OK;
 }
 

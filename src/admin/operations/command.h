@@ -102,6 +102,8 @@
     X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
     X(INVITE, "--invite", 0, NULL,                                                                            \
       "print a link with which the user sets the password, as user invite does")                              \
+    X(READ_ONLY, "--read-only", 0, NULL, "let the deputy only read")                                          \
+    X(SEND_AS, "--send-as", 0, NULL, "also let the deputy send from the user's address")                      \
     X(NETWORKS, "--networks", 0, "LIST",                                                                      \
       "networks from which the user may log in, such as 192.0.2.0/24; or all")                                \
     X(FOR, "--for", 0, "DURATION", "how long the grant lasts, such as 30m; default 1h, at most 24h")          \

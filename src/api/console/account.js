@@ -4,7 +4,7 @@ import { action, inform } from "./actions.js";
 import { row } from "./inventory.js";
 import { pagedList, section } from "./list.js";
 import { actions, badge, brief, card, copyable, facts, paragraph, table, time } from "./page.js";
-import { ask, get, path } from "./server.js";
+import { ask, get, path, query } from "./server.js";
 import { may } from "./session.js";
 import { createInvitation, showInvitation } from "./users.js";
 
@@ -93,5 +93,24 @@ function support(context) {
   ], await get(place), "Nobody may log in as this user."));
 }
 
+function deputies(context) {
+  const place = path("policy", "deputies", context.name);
+  const add = action(context, "deputy add", "Add deputy", {
+    verb: "Save",
+    text: `The deputy sees all folders of ${context.name}, also those that are created later.`,
+    fields: [["deputy", "Deputy", { placeholder: "name@example.org" }],
+      ["until", "Last day", { type: "date", required: false, hint: "In UTC. Leave it empty for no end." }],
+      ["readOnly", "Only read", { type: "checkbox" }], ["sendAs", "May send from this address", { type: "checkbox" }]],
+    run: ({ deputy, ...options }) => ask("PUT", query(place + path(deputy), options)),
+  });
+  const remove = (one) => action(context, "deputy remove", "Remove", { isGrave: true, run: () => ask("DELETE", place + path(one.deputy)) });
+  return section(["Deputies", add], async () => table("Deputies", [
+    ["Deputy", (one) => one.deputy, "title"],
+    ["Access", (one) => one.access],
+    ["", remove, "control"],
+  ], await get(place), "This user has no deputy."));
+}
+
 export const signInTab = (context, account) => Promise.all([
-  credentials(context, account), may("app-password list") && appPasswords(context), may("support list") && support(context)]);
+  credentials(context, account), may("app-password list") && appPasswords(context), may("deputy list") && deputies(context),
+  may("support list") && support(context)]);

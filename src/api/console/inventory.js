@@ -9,7 +9,7 @@ const LABELS = new Map(Object.entries({
   earlier_ids: "Earlier holders", forwarded_by: "Gets forwards of", forwards: "Forwards to", held_messages: "Queued messages to hold",
   holds: "Legal holds", id: "Account id", journal_of: "Gets the journal of", may_forward_to: "May forward to", oidc_subject: "OIDC subject",
   policy: "Policy settings", poster_of: "May post to", push: "Push subscriptions", redirects: "Scripts send to", send_as: "May send as",
-  vacation: "Out-of-office reply", auto_replies: "Automatic replies", credentials_valid_after: "Last lockdown",
+  deputy_of: "Deputy of", vacation: "Out-of-office reply", auto_replies: "Automatic replies", credentials_valid_after: "Last lockdown",
 }));
 
 const ITEMS = new Map(Object.entries({

@@ -17,7 +17,7 @@ import { userState } from "./users.js";
 
 // The members of `user show` that have a place of their own. All others are listed under "Addresses and rules".
 const PLACED = ["user", "id", "display_name", "suspended", "closed", "shared_mailbox", "last_login", "quota", "login_limits", "oidc_subject",
-  "certificate_login", "tokens", "app_passwords", "push", "second_factor", "support"];
+  "certificate_login", "tokens", "app_passwords", "push", "second_factor", "support", "deputies"];
 
 function identity(context, account) {
   const { name } = context;

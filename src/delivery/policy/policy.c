@@ -2,6 +2,7 @@
 #include "delivery/policy/policy.h"
 
 #include "account/address.h"
+#include "account/deputies.h"
 #include "account/domain_settings.h"
 #include "account/user_name.h"
 
@@ -136,6 +137,12 @@ int ph_policy_check_send_as(struct ph_accounts *accounts, struct ph_bytes user, 
                             struct ph_arena *arena, struct ph_error *err)
 {
     int result = PH_ENOTFOUND;
+    for (const struct ph_deputation *item = ph_deputations_of(accounts, user, arena); item != NULL;
+         item = item->next) {
+        if (item->access.may_send && ph_bytes_eq(ph_user_address(accounts, item->user, arena), address)) {
+            return PH_OK;
+        }
+    }
     if (!ph_rules_exist(accounts, PH_RULE_SEND_AS)) {
         return result;
     }

@@ -10,6 +10,7 @@
  *
  *     kind                subject                     key                                value
  *     PH_RULE_SEND_AS     ADDRESS or ACCOUNT          ACCOUNT or GROUP                   PH_RULE_YES
+ *     PH_RULE_DEPUTY      ACCOUNT                     ACCOUNT                            see account/deputies.h
  *     PH_RULE_SENDER      ADDRESS, DOMAIN or NETWORK  SCOPE                              "block", "allow" or PH_SENDER_NOT_SPAM
  *     PH_RULE_POSTER      ADDRESS of a group          ACCOUNT, GROUP, DOMAIN or NETWORK  PH_RULE_YES
  *     PH_RULE_SETTING     SCOPE                       the name in ph_settings            its value

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "account/deputies.h"
 #include "account/user_name.h"
 #include "base/array.h"
 #include "delivery/intake/sender.h"
@@ -157,6 +158,14 @@ static void add_granted(struct ph_jmap_call *call, json_t *all)
         if (ph_policy_check_grant(accounts, rule, call->request->access.user, &call->arena, &ignored) ==
             PH_OK) {
             ph_array_push(&subjects, ph_arena_strdup(&call->arena, rule->subject));
+        }
+    }
+    for (const struct ph_deputation *item =
+             ph_deputations_of(accounts, call->request->access.user, &call->arena);
+         item != NULL; item = item->next) {
+        if (item->access.may_send) {
+            ph_array_push(&subjects,
+                          ph_arena_strdup(&call->arena, ph_term_account(accounts, item->user, &call->arena)));
         }
     }
     if (subjects.count > 1) {

@@ -211,7 +211,8 @@ struct ph_membership *ph_memberships_read(struct ph_mailboxes *mailboxes, struct
 uint64_t ph_memberships_mark(struct ph_mailboxes *mailboxes)
 {
     struct ph_account_states *states = mailboxes->account_states;
-    return states != NULL && ph_account_state_is_used(states, PH_ACCOUNT_GRANTED_GROUP)
+    return states != NULL && (ph_account_state_is_used(states, PH_ACCOUNT_GRANTED_GROUP) ||
+                              ph_account_state_is_used(states, PH_RULE_DEPUTY))
                ? ph_groups_mark(mailboxes->accounts)
                : 0;
 }

@@ -43,7 +43,7 @@ struct ph_membership *ph_granted_groups(struct ph_mailboxes *mailboxes, struct p
 /* Lists the recorded groups of USER in ARENA. If a lookup fails, the group is listed with only `takes` set. */
 struct ph_membership *ph_memberships_read(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                           struct ph_arena *arena);
-/* Returns a number that changes when memberships may have changed. It is 0 if no group is recorded. */
+/* Returns a number that changes when memberships or deputies may have changed. It is 0 if there are neither. */
 uint64_t ph_memberships_mark(struct ph_mailboxes *mailboxes);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "account/deputies.h"
 #include "account/domain_settings.h"
 #include "account/mapping/groups.h"
 #include "base/array.h"
@@ -24,7 +25,7 @@ struct ph_shares {
     uint64_t generation;
     uint64_t read_us;
     uint64_t settings_mark;   /* of the domains' isolation */
-    uint64_t groups_mark;     /* 0: no group has rights */
+    uint64_t groups_mark;     /* 0: no group or deputy has rights */
     uint64_t groups_until_us; /* monotonic */
     bool lacks_groups;        /* a membership could not be read */
     struct ph_arena arena;
@@ -148,7 +149,8 @@ struct ph_shares_reading {
     size_t id_max;
     size_t anyone_count; /* of the ids */
     const struct ph_membership *groups;
-    struct ph_arena groups_arena;
+    const struct ph_deputation *deputations;
+    struct ph_arena groups_arena; /* of both */
     bool is_for_cache;
     /* Of the mailbox whose list and name are read. */
     struct ph_mailbox_row row;
@@ -208,6 +210,35 @@ static int read_group_ids(struct ph_shares_reading *reading, struct ph_error *er
         }
     }
     return result;
+}
+
+static int add_mailbox_id(const struct ph_mailbox *mailbox, void *ctx)
+{
+    return add_id(&mailbox->id, ctx);
+}
+
+static int read_deputation_ids(struct ph_shares_reading *reading, struct ph_error *err)
+{
+    static const struct ph_access administrator = {.is_administrator = true};
+    int result = PH_OK;
+    reading->id_max = reading->anyone_count + PH_SHARES_MAX;
+    for (const struct ph_deputation *item = reading->deputations; item != NULL && result == PH_OK;
+         item = item->next) {
+        result =
+            ph_mailbox_list(reading->mailboxes, &administrator, item->user, add_mailbox_id, reading, err);
+    }
+    return result == ENOUGH ? PH_OK : result;
+}
+
+/* A deputy's rights count as one more entry, so a negative entry keeps a mailbox private. */
+static void add_deputy_entry(struct ph_shares_reading *reading)
+{
+    const struct ph_deputation *item = ph_deputation_find(reading->deputations, reading->row.user);
+    if (item != NULL) {
+        const struct ph_acl_entry entry = {
+            PH_BYTES("anyone"), ph_rights_of_row(ph_bytes_str(item->access.may_write ? "lrswite" : "lr"))};
+        ph_array_push(&reading->entries, entry);
+    }
 }
 
 static void sort_ids(struct ph_shares_reading *reading)
@@ -274,6 +305,7 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
     reading->entries.count = 0;
     ph_arena_reset(&reading->arena);
     int result = ph_store_acl_take(rows, add_entry, reading, err);
+    add_deputy_entry(reading);
     unsigned rights = ph_rights_by_acl(reading->entries.items, reading->entries.count, user);
     const struct ph_mailbox_row *row = &reading->row;
     rights &= (rights & PH_RIGHTS_TO_KNOW) != 0 ? (unsigned)PH_RIGHTS_ALL : (unsigned)PH_RIGHT_POST;
@@ -394,6 +426,7 @@ static struct ph_shares_reading *new_member_reading(struct ph_mailboxes *mailbox
     shares->groups_mark = ph_memberships_mark(mailboxes);
     if (shares->groups_mark != 0 && user.len > 0) {
         reading->groups = ph_memberships_read(mailboxes, user, &reading->groups_arena);
+        reading->deputations = ph_deputations_of(mailboxes->accounts, user, &reading->groups_arena);
         shares->groups_until_us = ph_mono_us(mailboxes->clock) +
                                   UINT64_C(1000) * ph_groups_cache_ms(mailboxes->accounts, PH_SHARES_KEPT_MS);
     }
@@ -407,6 +440,7 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
 {
     struct ph_shares *shares = reading->shares;
     result = result == PH_OK ? read_group_ids(reading, err) : result;
+    result = result == PH_OK ? read_deputation_ids(reading, err) : result;
     if (result == PH_OK && reading->ids.count > 0) {
         sort_ids(reading);
         result = read_each(reading, err);

@@ -4,7 +4,7 @@
  *
  * Read at once for a user, and kept for a while: where this process has the store alone, until something changes in any list or
  * any shared mailbox's name; where other nodes have it too, PH_SHARES_KEPT_MS at most, because James and 0.2.0 do not
- * announce their changes. If groups have rights, it also expires with the memberships (account/mapping/groups.h).
+ * announce their changes. If groups or deputies have rights, it also expires with the memberships (account/mapping/groups.h).
  * Rights are decided in mailbox/acl/rights.h, for which this is.
  *
  * Threads: any; what was got stays as it is. Blocking: the store and the directory, when it is read.

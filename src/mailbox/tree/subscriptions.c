@@ -2,6 +2,7 @@
 #include "mailbox/tree/subscriptions.h"
 
 #include "account/account_state.h"
+#include "account/deputies.h"
 #include "account/records.h"
 #include "base/array.h"
 #include "mailbox/acl/acl.h"
@@ -39,6 +40,19 @@ static void remove_rows(struct ph_mailboxes *mailboxes, struct ph_plan *plan, st
     }
 }
 
+/* Reports whether the mailboxes of OWNER are subscribed for USER without a row. */
+static bool is_automatic(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes owner)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const bool is_so =
+        ph_acl_is_shared_account(mailboxes, owner) ||
+        (mailboxes->accounts != NULL &&
+         ph_deputation_find(ph_deputations_of(mailboxes->accounts, user, &arena), owner) != NULL);
+    ph_arena_fini(&arena);
+    return is_so;
+}
+
 /* Adds the change to PLAN if NAME is one that USER has without a row. Returns PH_ENOTFOUND for any other name. */
 static int set_automatic(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
                          struct ph_bytes name, bool is_subscribed, struct ph_error *err)
@@ -46,7 +60,7 @@ static int set_automatic(struct ph_mailboxes *mailboxes, struct ph_plan *plan, s
     struct ph_bytes owner;
     struct ph_shares *shares;
     ph_other_users_parse(user, name, plan->arena, &owner, &name);
-    if (ph_bytes_eq(owner, user) || !ph_acl_is_shared_account(mailboxes, owner)) {
+    if (ph_bytes_eq(owner, user) || !is_automatic(mailboxes, user, owner)) {
         return PH_ENOTFOUND;
     }
     const int result = ph_shares_get(mailboxes, user, &shares, err);
@@ -149,7 +163,7 @@ static int list_automatic(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct automatic *automatic = ctx;
     int result = PH_OK;
-    if (!ph_acl_is_shared_account(automatic->mailboxes, mailbox->user)) {
+    if (!is_automatic(automatic->mailboxes, automatic->reader->user, mailbox->user)) {
         return PH_OK;
     }
     if (!automatic->has_read) {
@@ -178,7 +192,8 @@ int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access 
                  ? ph_store_subscription_list(ph_mailboxes_db(mailboxes), user, take_row, &reader, err)
                  : result;
     if (result == PH_OK && !access->is_administrator && mailboxes->account_states != NULL &&
-        ph_account_state_is_used(mailboxes->account_states, PH_ACCOUNT_SHARED)) {
+        (ph_account_state_is_used(mailboxes->account_states, PH_ACCOUNT_SHARED) ||
+         ph_account_state_is_used(mailboxes->account_states, PH_RULE_DEPUTY))) {
         struct automatic automatic = {.mailboxes = mailboxes, .reader = &reader, .err = err};
         result = ph_mailbox_list_shared(mailboxes, access, list_automatic, &automatic, err);
         ph_array_fini(&automatic.unsubscribed);

@@ -13,6 +13,7 @@ static const struct setting {
     {"quota", "quota set @ --messages 7777", "quota set @ --messages 8888", "quota show @", "7777"},
     {"vacation", "vacation set @ --subject Marker", "vacation end @", "vacation show @", "\"away\": true"},
     {"send-as", "send-as grant office@" SIM_DOMAIN " @", "send-as revoke office@" SIM_DOMAIN " @", NULL},
+    {"deputy", "deputy add @ cat@" SIM_DOMAIN " --read-only", "deputy remove @ cat@" SIM_DOMAIN, NULL},
     {"allowed-sender", "sender allow marker.example --user @", "sender remove marker.example --user @",
      "sender list --user @", "marker.example"},
     {"forwarding", "forwarding allow marker.example --user @", "forwarding remove marker.example --user @",

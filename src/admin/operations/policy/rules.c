@@ -14,6 +14,7 @@
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/binding.h"
+#include "admin/operations/policy/deputy.h"
 #include "delivery/policy/retention.h"
 
 enum { SUBJECTS_MAX = 4096 };
@@ -87,6 +88,9 @@ static int read_part(struct request *request, enum ph_rule_part part, bool is_re
             ph_bytes_eq(request->verb, PH_BYTES("allow")) && ph_op_flag(request->op, PH_SENDER_NOT_SPAM);
         request->texts[part] = is_limited ? PH_BYTES(PH_SENDER_NOT_SPAM) : request->verb;
         return PH_OK;
+    }
+    if (request->type->kind == PH_RULE_DEPUTY && part == PH_RULE_VALUE) {
+        return is_required ? ph_op_deputy_access(request->op, &request->texts[part]) : PH_OK;
     }
     const json_t *value = argument(request, name);
     request->is_given[part] = is_required || value != NULL;
@@ -169,8 +173,12 @@ static int check_isolation(const struct request *request)
 static int select_new(struct request *request)
 {
     struct ph_rule rule = {0};
-    int result = request->type->kind == PH_RULE_SEND_AS ? check_isolation(request) : PH_OK;
+    const bool is_deputy = request->type->kind == PH_RULE_DEPUTY;
+    int result = request->type->kind == PH_RULE_SEND_AS || is_deputy ? check_isolation(request) : PH_OK;
     result = result == PH_OK ? parse_given(request, &rule) : result;
+    if (result == PH_OK && is_deputy && ph_bytes_eq(rule.subject, rule.key)) {
+        return ph_fail(request->job.err, PH_EINVALID, "the deputy must be another user");
+    }
     if (result == PH_OK && request->type->parse_value != NULL) {
         result = request->type->parse_value(&request->job, request->texts[PH_RULE_VALUE], &rule);
     }
