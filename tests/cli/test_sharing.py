@@ -72,7 +72,6 @@ def test_a_site_without_group_rights_reads_no_groups(make_server):
 
 def test_a_deputy_needs_both_scopes_to_send_and_ends_with_the_last_day(make_server, tmp_path):
     server = make_server(settings=sharing.SETTINGS, listeners=lifecycle.LISTENERS)
-    server.domain_add("example.org")
     owner, ann = users(server, "owner", "ann")
     assert lifecycle.deliver(server, owner) == 250
     tomorrow = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days=1)

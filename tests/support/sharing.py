@@ -287,8 +287,9 @@ def check_a_deputy(one, other):
         one.cli("mailbox", "create", owner, name, check=False)
     one.cli("mailbox", "grant", "--", owner, "Private", f"-{ann}", "lrswite")
     for words, cause in [((owner,), b"another user"), ((ann, "--until", "2020-01-01"), b"has passed"),
-                         ((ann, "--until", "3d"), b"expected a day"), ((ann, "--until", ""), b"until"), ((renamed,), b"no such user")]:
-        assert cause in one.cli("deputy", "add", owner, *words, check=False).stderr
+                         ((ann, "--until", "3d"), b"expected a day"), ((ann, "--until", ""), b"until"), ((renamed,), b"no user")]:
+        refusal = one.cli("deputy", "add", owner, *words, check=False).stderr
+        assert cause in refusal, refusal
     one.cli("deputy", "add", owner, ann, "--send-as", "--until", "2099-01-15")
     one.cli("deputy", "add", owner, bob, "--read-only")
     assert [(item["deputy"], item["access"]) for item in ask(one, "deputy", "list", owner)] == [
