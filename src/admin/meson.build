@@ -145,6 +145,8 @@ sources = files(
   'operations/store/store_read.c',
   'operations/subject.c',
   'operations/time_range.c',
+  'problems/mail.c',
+  'problems/mail_ledger.c',
   'problems/rows.c',
   'problems/survey.c',
   'problems/survey_limits.c',
@@ -183,4 +185,5 @@ needs = [jansson]
 contract_tests = files(
   'tasks/tasks_contract_test.c',
 )
+unit_tests = files('problems/mail_ledger_test.c')
 fuzzers = files('operations/mail/fuzz_history_line.c')

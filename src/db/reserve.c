@@ -166,6 +166,28 @@ void ph_reserve_listen(struct ph_reserve *reserve, void (*on_full)(void *ctx), v
     }
 }
 
+/* The permission is a hook that does nothing, and is recognized by its function. */
+static void allow(struct ph_plan *plan, struct ph_plan_hook *hook)
+{
+    (void)plan;
+    (void)hook;
+}
+
+void ph_reserve_allow(struct ph_plan *plan)
+{
+    const struct ph_plan_hook hook = {.run = allow};
+    ph_plan_hook_add(plan, ph_arena_copy(plan->arena, &hook, sizeof hook));
+}
+
+bool ph_reserve_is_allowed(const struct ph_plan *plan)
+{
+    const struct ph_plan_hook *hook = plan->hooks;
+    while (hook != NULL && hook->run != allow) {
+        hook = hook->next;
+    }
+    return hook != NULL;
+}
+
 enum ph_space ph_reserve_space(struct ph_reserve *reserve)
 {
     if (reserve == NULL) {

@@ -21,6 +21,7 @@
 #include "base/log.h"
 
 struct ph_db;
+struct ph_plan;
 struct ph_reserve;
 
 /* Opens or creates the file PATH, for a reserve of BYTES or an eighth of the file system, whichever is less. The end of
@@ -45,6 +46,10 @@ int ph_reserve_admit(struct ph_reserve *reserve, uint64_t bytes, struct ph_error
 bool ph_reserve_is_settled(const struct ph_reserve *reserve);
 /* Sets the function that is called when the disk is found to be full; NULL for none. It must not call the reserve. */
 void ph_reserve_listen(struct ph_reserve *reserve, void (*on_full)(void *ctx), void *ctx);
+
+/* Lets PLAN add content within PH_LOAN_HALF. It is for the small messages that report a full disk. */
+void ph_reserve_allow(struct ph_plan *plan);
+bool ph_reserve_is_allowed(const struct ph_plan *plan);
 
 enum ph_space {
     PH_SPACE_AMPLE,

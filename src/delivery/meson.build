@@ -37,6 +37,7 @@ sources = files(
   'notice/letter.c',
   'notice/notice.c',
   'notice/original.c',
+  'notice/problem_digest.c',
   'notice/quota_text.c',
   'notice/quota_warning.c',
   'notice/report.c',

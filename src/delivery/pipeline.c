@@ -10,6 +10,7 @@
  * A delayed or quarantined message is only queued, with its recipients as they were named. It passes here again later (resume.h).
  */
 #include "base/wait.h"
+#include "db/reserve.h"
 #include "delivery/counting.h"
 #include "delivery/expand/former_holders.h"
 #include "delivery/filing/filing.h"
@@ -173,6 +174,9 @@ void ph_delivery_submit(struct ph_delivery *delivery, const struct ph_trace *tra
     delivery->plan = &delivery->own_plan;
     delivery->origin.by.protocol = ph_arena_strdup(&delivery->arena, ph_bytes_str(trace->protocol));
     ph_plan_init(delivery->plan, &delivery->arena);
+    if (delivery->origin.entry == PH_ENTRY_PROBLEM) {
+        ph_reserve_allow(delivery->plan);
+    }
     const int rc = admit(delivery, trace);
     if (rc != PH_OK || !ph_queued_copy_sign(delivery, store)) {
         store(delivery, trace, rc);

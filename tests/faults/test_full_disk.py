@@ -12,13 +12,15 @@ import time
 
 import pytest
 
-from support import preload
+from support import digests, preload
 from support.account import Account
+from support.dns import NameServer
 from support.imap import Client, Plain, Refused
 from support.jmap import Jmap
 from support.octets import assert_delivered
 from support.posthouse import Server
 from support.process import until
+from support.site import Relay
 from support.small_disk import SmallDisk
 
 DISK_BYTES = 32 << 20
@@ -214,6 +216,32 @@ def test_all_new_content_gets_a_temporary_refusal(kind):
         disk.filler.unlink()
         server.cli("import", USER, source)
         assert account.count() == 2
+
+
+@pytest.mark.parametrize("is_known", [True, False])
+def test_a_full_disk_is_mailed_to_the_postmaster_and_to_an_outside_address(kind, is_known):
+    """This disk is always critical, so the mail is turned on late. Unless `is_known`, the digest is the first write that fails."""
+    with contextlib.closing(Relay()) as relay, NameServer({}, port=0) as names, serving(kind) as (account, disk):
+        server = account.server
+        server.config |= digests.settings(names.endpoint, mail_to=["postmaster", digests.PAGER]) | {
+            "smtp": {"postmaster": USER},
+            "outbound": {"mode": "relay", "relay_host": "{}:{}".format(*relay.server_address), "relay_tls": "none", "dane": False}}
+        if is_known:
+            fill(account, disk)
+        server.write_config()
+        server.restart()
+        disk.fill()
+        until(lambda: digests.sections(digests.relayed(relay), "disk: "))
+        disk.fill()
+        digests.fail_reload(server)
+        until(lambda: digests.sections(digests.relayed(relay), digests.RELOAD))
+        with account.pop3() as client:
+            texts = [b"\r\n".join(client.retr(number + 1)[1]) for number in range(client.stat()[0])]
+        for words in ("disk: ", digests.RELOAD):
+            assert digests.sections(texts, words) == digests.sections(digests.relayed(relay), words) == ["New"]
+        assert not server.events("problems-not-mailed") and not is_accepted(account, message(0, 300_000))
+        by_pop3(account)
+        disk.filler.unlink()
 
 
 def test_compaction_frees_the_segment_in_use_and_bypasses_the_vault(kind):

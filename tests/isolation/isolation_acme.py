@@ -34,7 +34,8 @@ from support.site import PASSWORD
 
 ORIGINS = re.findall(r'^PH_ORIGIN\(\w+, "(\w+)"', (ROOT / "src/delivery/origins.def").read_text(), re.MULTILINE)
 # Every other origin has a method by_NAME.
-OTHER_ORIGINS = {"dmarc": "the site sends these reports on a timer, from its own address, and no customer has a setting for them"}
+OTHER_ORIGINS = {"dmarc": "the site sends these reports on a timer, from its own address, and no customer has a setting for them",
+                 "problem": "the site sends these digests on a timer; tests/cli/test_problem_mail.py checks what a customer gets"}
 PAGE_READS = re.findall(r'\{"GET", "api/([\w/-]+)"', (ROOT / "src/api/account/self_service.c").read_text())
 ATTEMPTS = 4
 OWN_TEXT = "acmetext"  # in every reply and notification that acme writes

@@ -42,6 +42,7 @@ class Origin:
     def __init__(self, site, name):
         self.site, self.name = site, name
         self.numbers = itertools.count()
+        self.digests = []
         self.is_written = not TABLE[name]["automatic"]
 
     def send(self, recipient, sender=AUTHOR, author=AUTHOR):
@@ -95,6 +96,18 @@ class Origin:
         self.site.run("policy", "set", TRIGGER, "journal", recipient)
         self.trigger("trigger@example.net", TRIGGER)
 
+    def by_problem(self, recipient):
+        """An address gets each problem only once, so a repeated one is replaced. `wait` sends them all."""
+        self.digests.append(f"other{next(self.numbers)}@example.net" if recipient in self.digests else recipient)
+
+    def send_digests(self):
+        """The DNS records of the domain are a problem. The limit keeps each address from getting a second digest."""
+        server, before = self.site.server, self.site.server.config.get("problems", {}).get("mail_to", [])
+        server.config["problems"] = {"check_seconds": 1, "mail_per_day": 1, "mail_to": list(self.digests)}
+        server.write_config()
+        server.restart()
+        until(lambda: len(server.events("problems-mailed")) == len(self.digests) - len(before))
+
     def is_its(self, text):
         """Tells its messages from fillers, and from the quota warnings that those cause."""
         is_warning = email.message_from_bytes(text)["From"].endswith("<postmaster@mx.example.org>")
@@ -108,6 +121,8 @@ class Origin:
 
     def wait(self):
         """DMARC reports are made by a timer, in no order within one period."""
+        if self.digests:
+            self.send_digests()
         for _ in range(2 if self.name == "dmarc" else 0):
             count = len(self.site.inbox(LAST))
             self.send(LAST)

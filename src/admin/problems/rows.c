@@ -8,6 +8,7 @@
 #include "base/json.h"
 
 #define PREFIX "/server/"
+#define LEDGER_PREFIX "/mailed/"
 
 enum { ROW_BYTES_MAX = 128 * 1024, KEPT_SECONDS = 86400, SLACK_SECONDS = 30 };
 
@@ -33,6 +34,30 @@ int ph_problem_rows_read(struct ph_db *db, json_t *rows, struct ph_error *err)
     return ph_records_list(db, PH_RECORD_PROBLEMS, PH_BYTES(""), PH_BYTES(PREFIX), take_row, rows, err);
 }
 
+/* Writes VALUE, which expires after SECONDS unless that is 0. A NULL VALUE removes the row. */
+static int write_row(struct ph_db *db, const char *key, const json_t *value, unsigned seconds,
+                     struct ph_error *err)
+{
+    char *text = value == NULL ? NULL : json_dumps(value, JSON_COMPACT);
+    if (value != NULL && text == NULL) {
+        return ph_fail(err, PH_EBUG, "cannot encode the problems as JSON");
+    }
+    const struct ph_record_entry entry = {ph_bytes_str(key), ph_bytes_str(text == NULL ? "" : text)};
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    if (seconds > 0) {
+        ph_record_put_expiring(db, &plan, PH_RECORD_PROBLEMS, PH_BYTES(""), &entry, seconds);
+    } else {
+        ph_record_set(&plan, PH_RECORD_PROBLEMS, PH_BYTES(""), entry.key, entry.value);
+    }
+    const int result = ph_db_apply(db, &plan, err);
+    ph_arena_fini(&arena);
+    free(text);
+    return result;
+}
+
 int ph_problem_row_write(struct ph_db *db, const char *key, const json_t *row, struct ph_error *err)
 {
     const json_t *problems = json_object_get(row, "problems");
@@ -44,24 +69,29 @@ int ph_problem_row_write(struct ph_db *db, const char *key, const json_t *row, s
         bytes += json_dumpb(json_array_get(problems, i), NULL, 0, JSON_COMPACT);
         json_array_append(kept, json_array_get(problems, i));
     }
-    char *text = json_dumps(stored, JSON_COMPACT);
+    const int result = write_row(db, key, stored, KEPT_SECONDS, err);
     json_decref(stored);
-    if (text == NULL) {
-        return ph_fail(err, PH_EBUG, "cannot encode the problems as JSON");
-    }
-    const struct ph_record_entry entry = {ph_bytes_str(key), ph_bytes_str(text)};
-    struct ph_arena arena;
-    struct ph_plan plan;
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    ph_record_put_expiring(db, &plan, PH_RECORD_PROBLEMS, PH_BYTES(""), &entry, KEPT_SECONDS);
-    const int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    free(text);
     return result;
 }
 
 bool ph_problem_row_is_fresh(const json_t *row, int64_t now_s)
 {
     return now_s - ph_json_number(row, "time") <= (3 * ph_json_number(row, "interval")) + SLACK_SECONDS;
+}
+
+/* The site's and a customer's ledger are separate even for one address, because the first has the problems of all customers. */
+const char *ph_problem_ledger_key(const char *address, bool is_customer, struct ph_arena *arena)
+{
+    return ph_arena_printf(arena, LEDGER_PREFIX "%s/%s", is_customer ? "customer" : "site", address);
+}
+
+int ph_problem_ledgers_read(struct ph_db *db, json_t *ledgers, struct ph_error *err)
+{
+    return ph_records_list(db, PH_RECORD_PROBLEMS, PH_BYTES(""), PH_BYTES(LEDGER_PREFIX), take_row, ledgers,
+                           err);
+}
+
+int ph_problem_ledger_write(struct ph_db *db, const char *key, const json_t *ledger, struct ph_error *err)
+{
+    return write_row(db, key, ledger, 0, err);
 }

@@ -20,4 +20,13 @@ int ph_problem_row_write(struct ph_db *db, const char *key, const json_t *row,
 /* Reports whether the server of ROW has written it within three of its intervals. */
 bool ph_problem_row_is_fresh(const json_t *row, int64_t now_s);
 
+/* ---- The ledgers of mailed problems (mail_ledger.h), which do not expire ---- */
+
+const char *ph_problem_ledger_key(const char *address, bool is_customer, struct ph_arena *arena);
+/* Adds the ledgers to the object LEDGERS, by their keys. */
+int ph_problem_ledgers_read(struct ph_db *db, json_t *ledgers, struct ph_error *err) PH_MUST_USE;
+/* A NULL LEDGER removes the row. */
+int ph_problem_ledger_write(struct ph_db *db, const char *key, const json_t *ledger,
+                            struct ph_error *err) PH_MUST_USE;
+
 #endif

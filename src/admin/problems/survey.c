@@ -46,6 +46,10 @@ static bool is_covered(const struct ph_problem *problem, void *ctx)
     if (survey->is_unknown[problem->id] || source != PH_SOURCE_SITE_CHECK) {
         return !survey->is_unknown[problem->id] && source == PH_SOURCE_SERVER_CHECK && survey->with_server;
     }
+    if (problem->id == PH_PROBLEM_DNS && problem->subject[0] == '\0' &&
+        json_object_get(survey->dns_unknown, problem->domain) != NULL) {
+        return false;
+    }
     return survey->with_site &&
            (survey->is_of_site || json_object_get(survey->domains, problem->domain) != NULL);
 }
@@ -58,6 +62,7 @@ void ph_survey_run(struct ph_survey *survey)
     survey->is_of_site = survey->only_domain.len == 0 && !ph_grant_is_limited(op->request->grant);
     survey->domains = json_object();
     survey->notes = json_array();
+    survey->dns_unknown = json_object();
     if (survey->with_server) {
         ph_survey_server(survey);
     }
@@ -82,5 +87,6 @@ void ph_survey_fini(struct ph_survey *survey)
 {
     json_decref(survey->domains);
     json_decref(survey->dns);
+    json_decref(survey->dns_unknown);
     json_decref(survey->notes);
 }

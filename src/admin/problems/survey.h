@@ -24,6 +24,8 @@ struct ph_survey {
     json_t *dns;     /* how far the DNS check is, as in `attention`; NULL without it */
     json_t *
         notes; /* for a survey of some domains: what it could not examine, as items of admin/problems/watch.h */
+    json_t *
+        dns_unknown; /* as keys: the domains, and "" for the host, whose records could not be looked up yet */
     bool is_unknown[PH_PROBLEM_COUNT];
 };
 
@@ -41,6 +43,8 @@ void ph_survey_fail(struct ph_survey *survey, enum ph_problem_id first, enum ph_
 void ph_survey_server(struct ph_survey *survey);
 /* Backups, tasks, the postmaster, interrupted commands and the DNS. */
 void ph_survey_site(struct ph_survey *survey);
+/* The addresses of problems.mail_to that take no mail (mail.c). */
+void ph_survey_mail_addresses(struct ph_survey *survey);
 /* Held, quarantined and long deferred mail. */
 void ph_survey_queue(struct ph_survey *survey);
 /* The domains that are at or near their user limit or total quota, or whose rename is unfinished. */

@@ -39,7 +39,8 @@ static enum fault fault_of(const struct ph_queue_message *message, uint64_t now_
     const uint64_t due_us =
         message->not_before_us > message->queued_us ? message->not_before_us : message->queued_us;
     const bool is_late = message->attempts > 0 && due_us + (UINT64_C(3600000000) * DEFERRED_HOURS) <= now_us;
-    return is_late ? DEFERRED : FAULT_COUNT;
+    /* A late digest has a problem of its own, which is not mailed. */
+    return is_late && message->origin.entry != PH_ENTRY_PROBLEM ? DEFERRED : FAULT_COUNT;
 }
 
 /* Returns the domain of ADDRESS as a key of the domains to report on, or NULL. */

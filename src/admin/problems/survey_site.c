@@ -191,6 +191,9 @@ static void add_name(struct ph_survey *survey, const char *name, struct dns_prog
     }
     const json_t *failure = json_object_get(state, "failure");
     const int64_t time_ms = json_integer_value(json_object_get(state, "time_ms"));
+    if (state == NULL || json_string_length(failure) > 0) {
+        json_object_set_new(survey->dns_unknown, name, json_true());
+    }
     if (json_string_length(failure) > 0) {
         progress->failure = progress->failure == NULL
                                 ? ph_arena_printf(arena, "%s", json_string_value(failure))
@@ -246,6 +249,7 @@ void ph_survey_site(struct ph_survey *survey)
     if (survey->is_of_site) {
         add_backup(survey);
         add_postmaster(survey);
+        ph_survey_mail_addresses(survey);
     }
     if (survey->is_of_site && survey->op->admin->tasks != NULL) {
         add_tasks(survey);

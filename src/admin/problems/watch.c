@@ -5,6 +5,7 @@
 
 #include "account/domain_tenure.h"
 #include "admin/operations/permission.h"
+#include "admin/problems/mail.h"
 #include "admin/problems/rows.h"
 #include "admin/problems/survey.h"
 #include "auth/grant.h"
@@ -20,8 +21,11 @@ struct ph_problem_watch {
     struct ph_arena arena;
     const char *key;
     struct ph_periodic *job;
-    uint64_t site_due_us; /* these two belong to the job */
-    json_t *stored;       /* the problems in the row; NULL before the first write */
+    atomic_bool is_cut_off; /* the last run could not read or write the rows */
+
+    struct ph_problem_mail *mail; /* these three belong to the job; NULL if nothing is mailed */
+    uint64_t site_due_us;
+    json_t *stored; /* the problems in the row; NULL before the first write */
 
     pthread_mutex_t lock; /* for the rest */
     bool has_read;
@@ -63,6 +67,16 @@ json_t *ph_problem_item(struct ph_problem problem)
         kind->source == PH_SOURCE_SITE_CHECK, "customer_remedy", kind->customer_remedy, "needs", kind->needs);
     ph_arena_fini(&arena);
     return item;
+}
+
+enum ph_severity ph_problem_item_severity(const json_t *item)
+{
+    enum ph_severity severity = PH_SEVERITY_CRITICAL;
+    while (severity > PH_SEVERITY_NOTICE &&
+           strcmp(ph_severity_name(severity), ph_json_text_or_empty(item, "severity")) != 0) {
+        severity--;
+    }
+    return severity;
 }
 
 /* A problem from before a domain was removed is not its next customer's. */
@@ -140,11 +154,15 @@ static bool is_running(const struct ph_problem_watch *watch, const json_t *row)
            ph_problem_row_is_fresh(row, ph_real_seconds(watch->admin->clock));
 }
 
+/* After an outage of the store all rows are old, so a server that has just had one reports no other. */
 static void check_server(const struct ph_problem_watch *watch, const char *key, const json_t *row)
 {
     char text[400];
     if (ph_json_flag(row, "stopped") || is_running(watch, row)) {
         ph_problem_clear(watch->admin->log, PH_PROBLEM_SERVER_SILENT, key);
+        return;
+    }
+    if (watch->is_cut_off) {
         return;
     }
     (void)snprintf(text, sizeof text,
@@ -189,16 +207,6 @@ static void learn_all(struct ph_problem_watch *watch, json_t *rows)
 
 /* ---- The problems of all servers ---- */
 
-static unsigned rank_of(const json_t *item)
-{
-    unsigned rank = PH_SEVERITY_CRITICAL;
-    while (rank > PH_SEVERITY_NOTICE &&
-           strcmp(ph_severity_name(rank), ph_json_text_or_empty(item, "severity")) != 0) {
-        rank--;
-    }
-    return rank;
-}
-
 /* Adds the ITEMS of SERVER, which may be NULL, to the object ALL. A problem that several have is listed once, as the worst has it. */
 static void merge(json_t *all, const json_t *items, const char *server, bool with_site)
 {
@@ -216,29 +224,35 @@ static void merge(json_t *all, const json_t *items, const char *server, bool wit
             json_t *shared =
                 json_pack("{s:o*, s:O*, s:O*}", "servers", servers, "since", json_object_get(first, "since"),
                           "since_s", json_object_get(first, "since_s"));
-            json_object_update_new(known != NULL && rank_of(known) >= rank_of(item) ? known : item, shared);
+            json_object_update_new(
+                known != NULL && ph_problem_item_severity(known) >= ph_problem_item_severity(item) ? known
+                                                                                                   : item,
+                shared);
         }
-        if ((with_site || !is_of_site) && (known == NULL || rank_of(known) < rank_of(item))) {
+        if ((with_site || !is_of_site) &&
+            (known == NULL || ph_problem_item_severity(known) < ph_problem_item_severity(item))) {
             json_object_set(all, id, item);
         }
         json_decref(item);
     }
 }
 
-static json_t *list_all(const struct ph_problem_watch *watch, const json_t *own, json_t *rows)
+/* WITH_SILENT includes the last known problems of the servers that have stopped reporting. */
+static json_t *list_all(const struct ph_problem_watch *watch, const json_t *own, json_t *rows,
+                        bool with_silent)
 {
     json_t *all = json_object();
     json_t *list = json_array();
     merge(all, own, is_in_cluster(watch) ? watch->options.hostname : NULL, true);
     for (void *at = json_object_iter(rows); at != NULL; at = json_object_iter_next(rows, at)) {
         const json_t *row = json_object_iter_value(at);
-        if (is_running(watch, row)) {
+        if (with_silent ? !ph_json_flag(row, "stopped") : is_running(watch, row)) {
             merge(all, json_object_get(row, "problems"), ph_json_text_or_empty(row, "server"), false);
         }
     }
     for (unsigned rank = PH_SEVERITY_CRITICAL; rank >= PH_SEVERITY_NOTICE; rank--) {
         for (void *at = json_object_iter(all); at != NULL; at = json_object_iter_next(all, at)) {
-            if (rank_of(json_object_iter_value(at)) == rank) {
+            if (ph_problem_item_severity(json_object_iter_value(at)) == rank) {
                 json_array_append(list, json_object_iter_value(at));
             }
         }
@@ -261,7 +275,7 @@ json_t *ph_problem_watch_list(struct ph_problem_watch *watch)
         json_array_append_new(
             own, ph_problem_item(ph_problem_completed(problem, ph_real_us(watch->admin->clock))));
     }
-    json_t *list = list_all(watch, own, rows);
+    json_t *list = list_all(watch, own, rows, false);
     json_decref(own);
     json_decref(rows);
     return list;
@@ -287,7 +301,7 @@ static bool is_of_site(const struct ph_problem *problem, void *ctx)
     return ph_problem_kinds[problem->id].source == PH_SOURCE_SITE_CHECK;
 }
 
-/* Nothing looks up the DNS unasked, but a known problem is checked until it ends. */
+/* Without mail, nothing looks up the DNS unasked, but a known problem is checked until it ends. */
 static bool has_dns_problem(const struct ph_log *log, struct ph_arena *arena)
 {
     size_t count = 0;
@@ -307,7 +321,8 @@ static void check(struct ph_problem_watch *watch, bool with_site)
     struct ph_survey survey = {.op = &op,
                                .with_server = true,
                                .with_site = with_site,
-                               .with_dns = has_dns_problem(watch->admin->log, &op.arena)};
+                               .with_dns =
+                                   watch->mail != NULL || has_dns_problem(watch->admin->log, &op.arena)};
     ph_survey_run(&survey);
     ph_survey_fini(&survey);
     ph_arena_fini(&op.arena);
@@ -339,6 +354,20 @@ static void wake_soon(void *ctx)
     ph_periodic_wake_at(watch->job, ph_after_ms(seconds * UINT64_C(1000)));
 }
 
+/* The problems of a silent server are not resolved. After an outage of the store, every server takes itself for the reporter until
+ * the others have written their rows again, so the first run sends nothing. */
+static void send_mail(struct ph_problem_watch *watch, const json_t *own, json_t *rows, bool has_rows)
+{
+    json_t *items = list_all(watch, own, rows, true);
+    const struct ph_problem_mail_run mail_run = {.items = items,
+                                                 .is_partial = !has_rows,
+                                                 .may_send =
+                                                     !has_rows || !watch->is_cut_off || !is_in_cluster(watch),
+                                                 .job = watch->job};
+    ph_problem_mail_run(watch->mail, &mail_run);
+    json_decref(items);
+}
+
 static int run(void *ctx, struct ph_error *err)
 {
     struct ph_problem_watch *watch = ctx;
@@ -353,6 +382,8 @@ static int run(void *ctx, struct ph_error *err)
     } else if (!is_reporting) {
         watch->site_due_us = 0;
         ph_problems_sweep(log, UINT64_MAX, is_of_site, NULL);
+    } else if (read == PH_OK) {
+        ph_periodic_wake_at(watch->job, watch->site_due_us); /* an early run must not postpone that check */
     }
     check(watch, with_site);
     learn_all(watch, rows);
@@ -366,6 +397,15 @@ static int run(void *ctx, struct ph_error *err)
     }
     json_t *own = own_items(watch);
     const int result = read == PH_OK ? store(watch, own, false, err) : read;
+    if (watch->mail != NULL && is_reporting) {
+        send_mail(watch, own, rows, read == PH_OK);
+    } else if (watch->mail != NULL) {
+        ph_problem_mail_forget(watch->mail);
+    }
+    const bool was_cut_off = atomic_exchange(&watch->is_cut_off, result != PH_OK);
+    if (is_in_cluster(watch) && (was_cut_off || result != PH_OK)) {
+        wake_soon(watch);
+    }
     json_decref(own);
     json_decref(rows);
     return result;
@@ -379,6 +419,12 @@ int ph_problem_watch_new(const struct ph_problem_watch_options *options, struct 
     watch->admin = options->admin;
     ph_arena_init(&watch->arena, 0);
     watch->key = ph_problem_row_key(watch->admin, options->hostname, &watch->arena);
+    char **mail_to = ph_arena_alloc(&watch->arena, (options->mail_to_count + 1) * sizeof *mail_to);
+    for (unsigned i = 0; i < options->mail_to_count; i++) {
+        mail_to[i] = ph_arena_strdup(&watch->arena, ph_bytes_str(options->mail_to[i]));
+    }
+    watch->options.mail_to = mail_to;
+    watch->mail = is_standby(watch) ? NULL : ph_problem_mail_new(&watch->options);
     pthread_mutex_init(&watch->lock, NULL);
     /* The job is not listed: its failures are those of the store, which has a problem of its own. */
     watch->job =
@@ -387,8 +433,16 @@ int ph_problem_watch_new(const struct ph_problem_watch_options *options, struct 
                                                       .run = run,
                                                       .ctx = watch});
     ph_problems_set_wake(watch->admin->log, wake_soon, watch);
+    if (watch->mail != NULL && is_in_cluster(watch)) {
+        wake_soon(watch); /* after a crash, its old row must not be mailed as a silent server */
+    }
     *out_watch = watch;
     return ph_periodic_start(watch->job, err);
+}
+
+const struct ph_problem_watch_options *ph_problem_watch_options(const struct ph_problem_watch *watch)
+{
+    return &watch->options;
 }
 
 static bool has_survivor(const json_t *items)
@@ -410,12 +464,20 @@ void ph_problem_watch_free(struct ph_problem_watch **watch_ptr)
     ph_periodic_free(&watch->job);
     *watch_ptr = NULL;
     json_t *own = own_items(watch);
+    if (!watch->has_read && has_survivor(own)) { /* those of the previous process must survive too */
+        json_t *rows = json_object();
+        (void)!read_rows(watch, rows, &(struct ph_error){0});
+        json_decref(rows);
+        json_decref(own);
+        own = own_items(watch);
+    }
     if (watch->stored != NULL || has_survivor(own)) {
         (void)!store(watch, own, true, &(struct ph_error){0});
     }
     json_decref(own);
     json_decref(watch->stored);
     json_decref(watch->earlier);
+    ph_problem_mail_free(&watch->mail);
     pthread_mutex_destroy(&watch->lock);
     ph_arena_fini(&watch->arena);
     free(watch);

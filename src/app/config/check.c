@@ -265,6 +265,8 @@ static const struct {
     {2, "quarantine_holds", "true"},
     {3, "add_users_unclaimed", "false"},
     {3, "directories", ""},
+    {3, "mail_to", "postmaster"},
+    {3, "mail_customers", "true"},
     {3, "quota_percent", "300"},
     {3, "owner_bytes", "2147483648"},
 };

@@ -125,6 +125,16 @@ static bool is_mailbox(struct ph_bytes text)
     return text.len == 0 || (at > 0 && at + 1 < text.len && is_printable(text));
 }
 
+static bool is_recipient(struct ph_bytes text)
+{
+    for (const char *special = " ,;<>\""; *special != '\0'; special++) {
+        if (ph_bytes_find(text, (uint8_t)*special) < text.len) {
+            return false;
+        }
+    }
+    return ph_bytes_eq(text, PH_BYTES("postmaster")) || (text.len > 0 && is_mailbox(text));
+}
+
 static bool is_file(struct ph_bytes text)
 {
     return text.len == 0 || is_path(text);
@@ -293,6 +303,7 @@ static const struct {
     [PH_CONFIG_KIND_MODE] = {is_mode, "octal permissions such as 0660"},
     [PH_CONFIG_KIND_SEPARATOR] = {is_separator, "one of + - _ = ! # % & ~, or \"\""},
     [PH_CONFIG_KIND_MAILBOX] = {is_mailbox, "an address such as user@example.org, or \"\""},
+    [PH_CONFIG_KIND_RECIPIENT] = {is_recipient, "one address such as admin@example.net, or postmaster"},
     [PH_CONFIG_KIND_LINE] = {is_printable, "one line of text"},
     [PH_CONFIG_KIND_LINES] = {is_lines, "text without control characters"},
     [PH_CONFIG_KIND_FILE] = {is_file, "an absolute path, or \"\""},

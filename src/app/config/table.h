@@ -30,6 +30,7 @@ enum ph_config_kind {
     PH_CONFIG_KIND_MODE,       /* 0660 */
     PH_CONFIG_KIND_SEPARATOR,  /* one character, or none */
     PH_CONFIG_KIND_MAILBOX,    /* user@example.org, or nothing */
+    PH_CONFIG_KIND_RECIPIENT,  /* user@example.org, or postmaster */
     PH_CONFIG_KIND_LINE,       /* printable, one line */
     PH_CONFIG_KIND_LINES,      /* printable, with tabs and line breaks */
     PH_CONFIG_KIND_FILE,       /* absolute, or nothing */

@@ -436,8 +436,13 @@ static int open_tasks(struct ph_server *server, struct ph_error *err)
 static int watch_problems(struct ph_server *server, struct ph_error *err)
 {
     const struct ph_config_root *root = server->config->root;
-    const struct ph_problem_watch_options options = {&server->admin, root->hostname,
-                                                     root->problems.check_seconds};
+    const struct ph_problem_watch_options options = {.admin = &server->admin,
+                                                     .hostname = root->hostname,
+                                                     .check_seconds = root->problems.check_seconds,
+                                                     .mail_to = root->problems.mail_to,
+                                                     .mail_to_count = root->problems.mail_to_count,
+                                                     .mails_customers = root->problems.mail_customers,
+                                                     .mail_per_day = root->problems.mail_per_day};
     return ph_problem_watch_new(&options, &server->admin.problem_watch, err);
 }
 

@@ -95,7 +95,10 @@ static int place_all(struct ph_segment_store *store, struct ph_plan *plan, struc
     }
     struct ph_uuid ids[PH_BLOB_ITEMS_MAX];
     struct ph_reservation reservation;
-    int result = ph_reserve_admit(store->reserve, length, err);
+    const struct ph_loan half = {.reserve = store->reserve, .limit = PH_LOAN_HALF};
+    int result = ph_reserve_is_allowed(plan) && ph_loan_covers(&half, length)
+                     ? PH_OK
+                     : ph_reserve_admit(store->reserve, length, err);
     if (result == PH_OK) {
         result = ph_appender_reserve(store->appender, length, ids, count, &reservation, err);
     }
@@ -164,10 +167,16 @@ int ph_segment_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph_b
 {
     struct ph_segment_store *store = (struct ph_segment_store *)base;
     struct ph_workspace *workspace = ph_codec_take(store->codec, NULL, 0);
-    workspace->has_frame = false;
-    int result = ph_blob_is_small_message(items, count, TOGETHER_MAX)
+    struct ph_loan loan = {.reserve = ph_reserve_is_allowed(plan) ? store->reserve : NULL,
+                           .limit = PH_LOAN_HALF};
+    int result = PH_OK;
+    do {
+        workspace->has_frame = false;
+        result = ph_blob_is_small_message(items, count, TOGETHER_MAX)
                      ? put_together(store, plan, items, workspace, err)
                      : put_items(store, plan, items, count, workspace, err);
+    } while (ph_loan_retry(&loan, result));
+    ph_loan_end(&loan);
     ph_codec_give(store->codec, workspace);
     if (result == PH_EFULL) {
         (void)ph_reserve_space(store->reserve);

@@ -118,7 +118,7 @@ static enum ph_loan_limit loan_limit_of(const struct ph_plan *plan)
     long added = 0;
     for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
         switch (entry->stmt) {
-        case PH_STMT_BLOB_INSERT: return PH_LOAN_NONE;
+        case PH_STMT_BLOB_INSERT: return ph_reserve_is_allowed(plan) ? PH_LOAN_HALF : PH_LOAN_NONE;
         case PH_STMT_ANNOTATION_PUT:
         case PH_STMT_MESSAGE_ID_INSERT:
         case PH_STMT_MESSAGE_ID_INSERT_KEPT: added++; break;

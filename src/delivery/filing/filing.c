@@ -460,8 +460,9 @@ static int check_rejections(struct ph_delivery *delivery)
         }
         reason = reason != NULL ? reason : ph_delivery_rejection(delivery, i);
     }
-    if (reason == NULL || delivery->origin.entry == PH_ENTRY_REPORT) {
-        return PH_OK; /* a DSN cannot be returned */
+    if (reason == NULL || delivery->origin.entry == PH_ENTRY_REPORT ||
+        delivery->origin.entry == PH_ENTRY_PROBLEM) {
+        return PH_OK; /* a DSN or a digest cannot be returned */
     }
     delivery->is_rejected = true;
     return ph_fail(&delivery->error, PH_EDENIED, "the recipient's filter rejected the message: %.*s",

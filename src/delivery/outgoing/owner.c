@@ -53,7 +53,7 @@ int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address,
 {
     const struct ph_origin *origin = &delivery->origin;
     if (delivery->shared->options.sending.owner_bytes == 0 || origin->entry == PH_ENTRY_REPORT ||
-        origin->entry == PH_ENTRY_JOURNAL) {
+        origin->entry == PH_ENTRY_JOURNAL || origin->entry == PH_ENTRY_PROBLEM) {
         return PH_OK;
     }
     struct ph_bytes owner = origin->owner;

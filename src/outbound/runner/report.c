@@ -4,6 +4,7 @@
  */
 #include "account/domain_settings.h"
 #include "account/identity.h"
+#include "base/problems.h"
 #include "mailbox/history.h"
 #include "outbound/runner/runner-private.h"
 
@@ -104,6 +105,23 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
     ph_arena_fini(&arena);
 }
 
+/* A digest of problems causes no bounce. Its first deferrals are usual with greylisting. */
+static void note_digest(const struct ph_attempt *attempt, const struct ph_queue_outcome *outcome,
+                        enum ph_runner_result result)
+{
+    enum { DEFERRALS_IGNORED = 3 };
+    const struct ph_log *log = attempt->runner->options.log;
+    const char *address = attempt->message->recipients[outcome->recipient].address;
+    char text[640];
+    if (result == PH_RUNNER_SENT) {
+        ph_problem_clear(log, PH_PROBLEM_MAIL_UNSENT, address);
+    } else if (result != PH_RUNNER_DEFERRED || attempt->message->attempts >= DEFERRALS_IGNORED) {
+        (void)snprintf(text, sizeof text, "problems are mailed to %.254s, which takes no mail: %.300s",
+                       address, outcome->result.reply);
+        ph_problem_raise(log, &(struct ph_problem){PH_PROBLEM_MAIL_UNSENT, text, address});
+    }
+}
+
 void ph_report_outcome(struct ph_attempt *attempt, const struct ph_queue_outcome *outcome, bool is_expired,
                        const char *tls)
 {
@@ -115,8 +133,10 @@ void ph_report_outcome(struct ph_attempt *attempt, const struct ph_queue_outcome
     count(attempt->runner, &attempt->runner->stats.results[result]);
     add_to_history(attempt, outcome, result);
     log_outcome(attempt, outcome, result, tls);
-    if (result >= PH_RUNNER_FAILED && attempt->message->sender[0] == '\0' &&
-        attempt->message->origin.entry != PH_ENTRY_JOURNAL) {
+    if (attempt->message->origin.entry == PH_ENTRY_PROBLEM) {
+        note_digest(attempt, outcome, result);
+    } else if (result >= PH_RUNNER_FAILED && attempt->message->sender[0] == '\0' &&
+               attempt->message->origin.entry != PH_ENTRY_JOURNAL) {
         ph_report_notice(attempt, PH_RUNNER_NOTICE_DROPPED, NULL,
                          "the undeliverable message has an empty sender, so no bounce is sent");
     }
