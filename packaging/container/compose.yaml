@@ -3,12 +3,17 @@
 
 name: posthouse
 
+# Docker's default driver never rotates its files. This one keeps 100 MB for each container.
+x-logging: &logging
+  driver: local
+
 services:
   posthouse:
     build:
       context: ../..
       dockerfile: Containerfile
     restart: unless-stopped
+    logging: *logging
     # Only the first start reads these.
     environment:
       POSTHOUSE_HOSTNAME: ${POSTHOUSE_HOSTNAME:-}
@@ -43,8 +48,9 @@ services:
     depends_on: [rspamd]
 
   rspamd:
-    image: docker.io/rspamd/rspamd:latest
+    image: docker.io/rspamd/rspamd:3.14 # the image has no tag for a major version
     restart: unless-stopped
+    logging: *logging
     volumes:
       - ./rspamd:/etc/rspamd/local.d:ro,z
       - rspamd:/var/lib/rspamd
@@ -54,6 +60,7 @@ services:
   redis:
     image: docker.io/library/redis:8
     restart: unless-stopped
+    logging: *logging
     volumes:
       - redis:/data
     networks:
@@ -63,6 +70,7 @@ services:
   roundcube:
     image: docker.io/roundcube/roundcubemail:1.6.x-apache
     restart: unless-stopped
+    logging: *logging
     environment:
       ROUNDCUBEMAIL_PLUGINS: archive,managesieve
       ROUNDCUBEMAIL_SKIN: elastic

@@ -26,10 +26,8 @@ tests:
       - {series: 'posthouse_statements_total{instance="mx1",statement="MESSAGE_INSERT",result="ok"}', values: '0+60x120'}
       - {series: 'posthouse_statements_total{instance="mx1",statement="MESSAGE_INSERT",result="error"}', values: '0+1x120'}
       - {series: 'posthouse_task_findings{instance="mx1",task="check"}', values: '2+0x120'}
-      - {series: 'posthouse_cassandra_node_up{instance="mx1",datacenter="dc1",node="192.0.2.1"}', values: '0+0x120'}
       - {series: 'posthouse_cassandra_node_requests_total{instance="mx1",datacenter="dc1",node="192.0.2.1"}', values: '0+60x120'}
       - {series: 'posthouse_cassandra_node_errors_total{instance="mx1",datacenter="dc1",node="192.0.2.1"}', values: '0+6x120'}
-      - {series: 'posthouse_deletion_backlog_age_seconds{instance="mx1"}', values: '0+60x120'}
       - {series: 'posthouse_cassandra_refused_total{instance="mx1"}', values: '0+1x120'}
       - {series: 'posthouse_outbound_messages{instance="mx1",state="deferred"}', values: '2000+0x120'}
       - {series: 'posthouse_outbound_messages{instance="mx1",state="held"}', values: '5+0x120'}
@@ -40,10 +38,8 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="PosthouseCassandraErrors",severity="warning"}', value: 1}
-          - {labels: '{alertname="PosthouseCassandraNodeDown",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseCassandraOverloaded",severity="critical"}', value: 1}
           - {labels: '{alertname="PosthouseConnectionsRefused",severity="warning"}', value: 1}
-          - {labels: '{alertname="PosthouseDeletionsWait",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseDeliveriesDeferred",severity="critical"}', value: 1}
           - {labels: '{alertname="PosthouseDeliveriesSlow",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseDiskFills",severity="warning"}', value: 1}
@@ -88,8 +84,6 @@ tests:
       - {series: 'posthouse_statements_total{instance="mx1",statement="MESSAGE_INSERT",result="ok"}', values: '0+6000x120'}
       - {series: 'posthouse_statements_total{instance="mx1",statement="MESSAGE_INSERT",result="error"}', values: '0+1x120'}
       - {series: 'posthouse_task_findings{instance="mx1",task="check"}', values: '0+0x120'}
-      - {series: 'posthouse_cassandra_node_up{instance="mx1",datacenter="dc1",node="192.0.2.1"}', values: '0+0x120'}
-      - {series: 'posthouse_cassandra_node_up{instance="mx2",datacenter="dc1",node="192.0.2.1"}', values: '1+0x120'}
       - {series: 'posthouse_cassandra_refused_total{instance="mx1"}', values: '0+0x120'}
       - {series: 'posthouse_outbound_messages{instance="mx1",state="deferred"}', values: '40+0x120'}
       - {series: 'posthouse_outbound_messages{instance="mx1",state="held"}', values: '0+0x10 5+0x20 0+0x90'}

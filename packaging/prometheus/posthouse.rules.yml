@@ -88,7 +88,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot check passwords"
-          action: "The store is not responding. Check the log for `trouble` events"
+          action: "The store, the directory or the OIDC provider is not responding. `posthouse attention` says which"
 
       - alert: PosthousePasswordsGuessed
         expr: sum by (instance) (rate(posthouse_logins_total{result=~"denied|limited"}[10m])) > 5
@@ -154,14 +154,6 @@ groups:
 
       # ---- Cassandra ----
 
-      - alert: PosthouseCassandraNodeDown
-        expr: max by (datacenter, node) (posthouse_cassandra_node_up) == 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "No server can reach node {{ $labels.node }} of datacenter {{ $labels.datacenter }}"
-          action: "Run `nodetool status` in that datacenter. Mail keeps flowing while a quorum of replicas is up"
-
       - alert: PosthouseCassandraErrors
         expr: |
           sum by (datacenter) (rate(posthouse_cassandra_node_errors_total[5m]))
@@ -171,14 +163,6 @@ groups:
         annotations:
           summary: "Datacenter {{ $labels.datacenter }} fails {{ $value | humanizePercentage }} of its requests"
           action: "Find the node with `posthouse_cassandra_node_errors_total` and check its log"
-
-      - alert: PosthouseDeletionsWait
-        expr: posthouse_deletion_backlog_age_seconds > 1800
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} has not removed mail that was deleted {{ $value | humanizeDuration }} ago"
-          action: "Removal needs a quorum in every datacenter. The log event deletion-waits gives the cause; see docs/cluster/deletion.md"
 
       - alert: PosthouseCassandraOverloaded
         expr: rate(posthouse_cassandra_refused_total[5m]) > 0

@@ -10,11 +10,14 @@
 #include <stdlib.h>
 
 #include "account/directory/directory.h"
+#include "account/domain_settings.h"
 #include "account/user_name.h"
 #include "auth/password/james_password.h"
 #include "auth/password/user_password.h"
 #include "auth/sasl/sasl.h"
 #include "base/mem.h"
+#include "base/problems.h"
+#include "store/account/directory_link.h"
 #include "store/account/secret.h"
 
 enum { DEFAULT_HASH_THREADS = 2, DEFAULT_HASH_QUEUE = 1000 };
@@ -153,6 +156,7 @@ static void uncache(struct ph_auth *auth, struct ph_bytes user, bool ends_logins
     ph_arena_init(&arena, 0);
     if (ph_user_canonical(auth->options.accounts, user, &arena, &user, NULL) == PH_OK) {
         ph_credential_cache_forget(auth->credentials, user);
+        ph_problem_clear(auth->options.log, PH_PROBLEM_PASSWORD_HASH, ph_arena_strdup(&arena, user));
         atomic_fetch_add(&auth->generations[generation_slot(user)], ends_logins ? 1 : 0);
     }
     ph_arena_fini(&arena);
@@ -179,6 +183,24 @@ static void log_refusal(struct ph_auth *auth, const char *protocol, struct ph_by
     ph_log_bytes(&line, "user", user);
     ph_log_error(&line, err);
     ph_log_end(&line);
+}
+
+/* An account of the directory has no hash by design. */
+static void report_hash(struct ph_auth *auth, const struct ph_user_row *row, struct ph_bytes user,
+                        struct ph_arena *arena)
+{
+    const char *name = ph_arena_strdup(arena, user);
+    if (!ph_bytes_eq(row->alg, PH_DIRECTORY_ALG)) {
+        ph_problem_raise(
+            auth->options.log,
+            &(struct ph_problem){
+                PH_PROBLEM_PASSWORD_HASH,
+                ph_arena_printf(arena,
+                                "%s cannot log in: the password hash is damaged, or its algorithm is unknown",
+                                name),
+                name, .domain = ph_arena_strdup(arena, ph_domain_of(user)),
+                .command = ph_arena_printf(arena, "posthouse user passwd %s", name)});
+    }
 }
 
 void ph_auth_set_beside(struct ph_auth *auth, const struct ph_auth_beside *beside)
@@ -291,6 +313,7 @@ int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes u
         }
         if (result == PH_ENOTFOUND || result == PH_ECORRUPT) {
             log_refusal(auth, protocol, user, err);
+            report_hash(auth, &row, user, &arena);
             result = PH_ENOTFOUND;
         }
     }

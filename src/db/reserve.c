@@ -40,6 +40,8 @@ struct ph_reserve {
     unsigned loans;
     bool can_allocate;
     bool is_full;
+    uint64_t
+        refused; /* the size of the first write that did not fit although the disk was not full; 0: none */
     void (*on_full)(void *ctx);
     void *ctx;
 };
@@ -108,6 +110,19 @@ static void refill(struct ph_reserve *reserve)
 
 /* ---- Admission ---- */
 
+/* REFUSED is the size of a write that does not fit although smaller ones do, or 0. */
+static void log_change(const struct ph_reserve *reserve, bool refuses, uint64_t refused)
+{
+    struct ph_log_line line;
+    ph_log_begin(&line, reserve->log, refuses ? PH_LOG_WARNING : PH_LOG_INFO,
+                 refuses ? "disk-full" : "disk-has-space");
+    ph_log_u64(&line, "reserve_bytes", reserve->held);
+    if (refused > 0) {
+        ph_log_u64(&line, "refused_bytes", refused);
+    }
+    ph_log_end(&line);
+}
+
 static void set_full(struct ph_reserve *reserve, bool is_full)
 {
     atomic_store(&reserve->is_settled, !is_full && reserve->held == reserve->size);
@@ -115,18 +130,15 @@ static void set_full(struct ph_reserve *reserve, bool is_full)
         return;
     }
     reserve->is_full = is_full;
-    struct ph_log_line line;
-    ph_log_begin(&line, reserve->log, is_full ? PH_LOG_WARNING : PH_LOG_INFO,
-                 is_full ? "disk-full" : "disk-has-space");
-    ph_log_u64(&line, "reserve_bytes", reserve->held);
-    ph_log_end(&line);
+    reserve->refused = 0;
+    log_change(reserve, is_full, 0);
     if (is_full && reserve->on_full != NULL) {
         reserve->on_full(reserve->ctx);
     }
 }
 
-/* Updates the state, and returns how many bytes of new content fit. */
-static uint64_t measure(struct ph_reserve *reserve)
+/* Updates the state for a write of WANTED bytes, which may be 0. Returns how many bytes of new content fit. */
+static uint64_t measure(struct ph_reserve *reserve, uint64_t wanted)
 {
     pthread_mutex_lock(&reserve->lock);
     refill(reserve);
@@ -135,6 +147,13 @@ static uint64_t measure(struct ph_reserve *reserve)
         usable = 0; /* a disk quota stopped the refill */
     }
     set_full(reserve, usable == 0);
+    if (usable > 0 && usable <= wanted && reserve->refused == 0) {
+        reserve->refused = wanted;
+        log_change(reserve, true, wanted);
+    } else if (reserve->refused > 0 && usable > reserve->refused && usable > wanted) {
+        reserve->refused = 0;
+        log_change(reserve, false, 0);
+    }
     pthread_mutex_unlock(&reserve->lock);
     return usable;
 }
@@ -143,7 +162,7 @@ int ph_reserve_admit(struct ph_reserve *reserve, uint64_t bytes, struct ph_error
 {
     /* A large write is measured first: if it failed halfway, its first part would occupy the remaining space. */
     if (reserve == NULL || (bytes < STEP_BYTES && atomic_load(&reserve->is_settled)) ||
-        measure(reserve) > bytes) {
+        measure(reserve, bytes) > bytes) {
         return PH_OK;
     }
     return ph_fail_errno(err, PH_EFULL, ENOSPC,
@@ -171,7 +190,7 @@ enum ph_space ph_reserve_space(struct ph_reserve *reserve)
     if (reserve == NULL) {
         return PH_SPACE_AMPLE;
     }
-    uint64_t usable = measure(reserve);
+    uint64_t usable = measure(reserve, 0);
     if (usable == 0) {
         return PH_SPACE_FULL;
     }
@@ -243,7 +262,7 @@ void ph_loan_end(struct ph_loan *loan)
         pthread_mutex_lock(&loan->reserve->lock);
         loan->reserve->loans--;
         pthread_mutex_unlock(&loan->reserve->lock);
-        (void)measure(loan->reserve);
+        (void)measure(loan->reserve, 0);
     }
 }
 

@@ -20,6 +20,7 @@
 #include "base/jobs.h"
 #include "base/mem.h"
 #include "base/path_error.h"
+#include "base/problems.h"
 #include "base/thread.h"
 #include "net/pool.h"
 
@@ -371,6 +372,9 @@ static int try_servers(struct ph_ldap_client *client, const struct request *requ
         }
     }
     ph_pool_blocking_end();
+    if (result == PH_ELIMIT) { /* the server works, so the health check does not see this */
+        ph_problem_raise(client->options.log, &(struct ph_problem){PH_PROBLEM_LDAP_LIMIT, reason.text});
+    }
     return result == PH_OK
                ? PH_OK
                : ph_fail(err, result == PH_EDENIED ? result : PH_EUNAVAILABLE, "%.60s: %s", url, reason.text);

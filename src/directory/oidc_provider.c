@@ -12,6 +12,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "directory/jwt.h"
 #include "http/client.h"
 #include "http/uri.h"
@@ -341,6 +342,7 @@ static int fetch_keys(struct ph_oidc_provider *provider, struct ph_error *err)
         provider->keys_version++;
         provider->keys_us = now_us(provider);
         pthread_mutex_unlock(&provider->lock);
+        ph_problem_clear(provider->options->log, PH_PROBLEM_OIDC, NULL);
     }
     json_decref(set);
     free(url);
@@ -406,6 +408,9 @@ static int ask(struct ph_oidc_provider *provider, const char *configured, const 
     int result = find_endpoint(provider, configured, member, false, &url, err);
     if (result == PH_OK) {
         result = request(provider, url, query, out_response, err);
+    }
+    if (result == PH_OK) {
+        ph_problem_clear(provider->options->log, PH_PROBLEM_OIDC, NULL);
     }
     free(url);
     return result;

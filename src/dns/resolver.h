@@ -80,6 +80,7 @@ struct ph_resolver_options {
     const char *const *insecure_domains;
     unsigned insecure_domain_count;
     const struct ph_log *log;
+    bool is_temporary; /* it serves one check, and so raises no problem that only it could clear */
 };
 
 /* Starts its own thread. No query is sent before the first lookup. */

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 #include "dns/upstream.h"
 
@@ -271,14 +272,14 @@ static bool has_slow_attempt(const struct unbound *unbound, unsigned index, uint
     return false;
 }
 
-/* A single server is never checked, because there is no alternative to it. */
+/* A single server has no alternative, so it is checked only to report its failure. */
 static bool needs_ticks(const struct unbound *unbound)
 {
     bool is_busy = !TAILQ_EMPTY(&unbound->running);
     for (unsigned i = 0; i < unbound->server_count; i++) {
         is_busy = is_busy || unbound->servers[i].upstream.liveness.silent_ticks > 0;
     }
-    return unbound->server_count > 1 && is_busy;
+    return is_busy && (unbound->server_count > 1 || !unbound->options.is_temporary);
 }
 
 static void check_liveness(struct unbound *unbound, uint64_t now_ms)
@@ -293,18 +294,27 @@ static void check_liveness(struct unbound *unbound, uint64_t now_ms)
 
 static void flip_liveness(struct unbound *unbound, struct server *server)
 {
+    const struct ph_log *log = unbound->options.log;
+    const struct ph_log *record = unbound->options.is_temporary ? NULL : log;
+    const char *name = server->upstream.server.name;
     server->is_down = !server->is_down;
     if (server->is_down) {
-        ph_log_event(unbound->options.log, PH_LOG_WARNING, "name-server-down",
-                     "the name server %s does not reply; other servers are preferred until it does",
-                     server->upstream.server.name);
+        char text[PH_ADDRESS_TEXT_MAX + 96];
+        (void)snprintf(text, sizeof text, "the name server %s does not reply%s", name,
+                       unbound->server_count > 1 ? "; other servers are preferred until it does" : "");
+        ph_problem_raise(record, &(struct ph_problem){PH_PROBLEM_NAME_SERVER, text, name});
+        ph_log_event(log, PH_LOG_WARNING, "name-server-down", "%s", text);
     } else {
-        ph_log_event(unbound->options.log, PH_LOG_INFO, "name-server-up", "the name server %s replies again",
-                     server->upstream.server.name);
+        ph_problem_clear(record, PH_PROBLEM_NAME_SERVER, name);
+        ph_log_event(log, PH_LOG_INFO, "name-server-up", "the name server %s replies again", name);
     }
     /* Lookups may now move to a server without DNSSEC, which is worth a new warning. */
     for (unsigned i = 0; i < unbound->server_count; i++) {
-        unbound->servers[i].upstream.has_warned = false;
+        struct ph_upstream *upstream = &unbound->servers[i].upstream;
+        if (upstream->has_warned) {
+            ph_problem_clear(log, PH_PROBLEM_DNSSEC, upstream->server.name);
+        }
+        upstream->has_warned = false;
     }
 }
 
@@ -461,8 +471,10 @@ static int prepare_validation(struct unbound *unbound, const struct ph_resolver_
     if (result != PH_ENOTFOUND || options->dnssec == PH_DNSSEC_REQUIRE) {
         return ph_fail(err, result, "%s", reason.text);
     }
-    ph_log_event(options->log, PH_LOG_WARNING, "dnssec-unavailable",
-                 "mail is sent without DANE: %s; install the package dns-root-data", reason.text);
+    const char *text = ph_arena_printf(
+        arena, "mail is sent without DANE: %s; install the package dns-root-data", reason.text);
+    ph_problem_raise(options->log, &(struct ph_problem){PH_PROBLEM_DNSSEC, text, "trust anchor"});
+    ph_log_event(options->log, PH_LOG_WARNING, "dnssec-unavailable", "%s", text);
     return PH_OK;
 }
 
@@ -503,7 +515,8 @@ int ph_resolver_new(const struct ph_resolver_options *options, struct ph_resolve
 {
     struct unbound *unbound = ph_zalloc(sizeof *unbound);
     unbound->resolver = (struct ph_resolver){.ask = ask, .stop = stop, .destroy = destroy};
-    unbound->options = (struct ph_resolver_options){.dnssec = options->dnssec, .log = options->log};
+    unbound->options = (struct ph_resolver_options){
+        .dnssec = options->dnssec, .log = options->log, .is_temporary = options->is_temporary};
     ph_arena_init(&unbound->arena, 0);
     pthread_mutex_init(&unbound->lock, NULL);
     TAILQ_INIT(&unbound->inbox);

@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/problems.h"
 #include "dns/dns.h"
 
 enum { PROBE_INTERVAL_MS = 60 * 1000 };
@@ -88,6 +89,7 @@ static void end_probe_query(struct ph_upstream *upstream, struct ub_result *resu
         return;
     }
     if (upstream->validation == PH_VALIDATION_UNAVAILABLE) {
+        ph_problem_clear(upstream->options->log, PH_PROBLEM_DNSSEC, upstream->server.name);
         ph_log_event(upstream->options->log, PH_LOG_INFO, "dnssec-available",
                      "DNSSEC validation works now through the name server %s", upstream->server.name);
     }
@@ -151,11 +153,16 @@ void ph_upstream_mark_unavailable(struct ph_upstream *upstream)
         return;
     }
     upstream->has_warned = true;
-    ph_log_event(upstream->options->log, PH_LOG_WARNING, "dnssec-unavailable",
-                 "%s: DNSSEC does not work through the name server %s (%s); set dns.resolvers to a resolver "
-                 "that returns DNSSEC records",
-                 upstream->options->dnssec == PH_DNSSEC_REQUIRE
-                     ? "mail is deferred because dns.dnssec is require"
-                     : "mail is sent without DANE",
-                 upstream->server.name, upstream->probe_failure);
+    const bool defers = upstream->options->dnssec == PH_DNSSEC_REQUIRE;
+    char text[sizeof upstream->probe_failure + PH_ADDRESS_TEXT_MAX + 192];
+    (void)snprintf(
+        text, sizeof text,
+        "%s: DNSSEC does not work through the name server %s (%s); set dns.resolvers to a resolver "
+        "that returns DNSSEC records",
+        defers ? "mail is deferred because dns.dnssec is require" : "mail is sent without DANE",
+        upstream->server.name, upstream->probe_failure);
+    ph_problem_raise(upstream->options->log,
+                     &(struct ph_problem){PH_PROBLEM_DNSSEC, text, upstream->server.name,
+                                          .severity = defers ? PH_SEVERITY_WARNING : PH_SEVERITY_USUAL});
+    ph_log_event(upstream->options->log, PH_LOG_WARNING, "dnssec-unavailable", "%s", text);
 }

@@ -11,6 +11,7 @@
 
 #include "base/jobs.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "http/client.h"
 #include "mailbox/message/observer.h"
 #include "mailbox/tree/uses.h"
@@ -205,6 +206,7 @@ static void train_all(const struct transfer *transfer, bool is_spam)
         }
     }
     if (trained > 0) {
+        ph_problem_clear(training->log, PH_PROBLEM_TRAINING, NULL);
         struct ph_log_line line;
         ph_log_begin(&line, training->log, PH_LOG_INFO, "trained");
         ph_log_bytes(&line, "user", transfer->to.user);

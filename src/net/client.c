@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/problems.h"
 #include "net/net-private.h"
 
 enum {
@@ -138,6 +139,7 @@ static int fail_for_descriptors(struct ph_pool *pool, struct ph_error *err)
                                                             now_ms + WARNING_INTERVAL_MS)) {
         ph_log_event(pool->options.log, PH_LOG_WARNING, "few-descriptors",
                      "%s: raise the limit of open files", text);
+        ph_problem_raise(pool->options.log, &(struct ph_problem){PH_PROBLEM_DESCRIPTORS, text});
     }
     return ph_fail(err, PH_EBUSY, "%s", text);
 }

@@ -4,6 +4,7 @@
  * deferred mail does not delay them.
  */
 #include "base/future.h"
+#include "base/problems.h"
 #include "queue/queue-private.h"
 #include "queue/retry_limit.h"
 
@@ -54,6 +55,9 @@ void ph_queue_reschedule(struct ph_queue *queue, struct ph_queue_item *item)
 
 void ph_queue_remove(struct ph_queue *queue, struct ph_queue_item *item)
 {
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&item->message.id, id);
+    ph_problem_clear(queue->options.log, PH_PROBLEM_QUEUE_UNREADABLE, id);
     item->is_removed = true;
     item->next_write_us = item->write_failures > 0 ? item->next_write_us : 0; /* a removal is small */
     ph_queue_reschedule(queue, item);

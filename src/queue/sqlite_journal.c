@@ -6,6 +6,7 @@
  * Closing an empty queue lowers it again. The version of a finalized store is higher, and never changes.
  */
 #include "base/mem.h"
+#include "base/problems.h"
 #include "queue/queue-private.h"
 
 enum { LOAD_PAGE_ROWS = 1024, QUEUED_MAIL_VERSION = 6 };
@@ -158,7 +159,8 @@ static int remove_entry(struct ph_journal *base, struct ph_plan *plan, struct ph
     return PH_OK;
 }
 
-static int delete_damaged(struct ph_db *db, const struct ph_uuid *id, struct ph_error *err)
+static int delete_damaged(struct ph_db *db, const struct ph_log *log, const struct ph_uuid *id,
+                          struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -166,6 +168,11 @@ static int delete_damaged(struct ph_db *db, const struct ph_uuid *id, struct ph_
     ph_plan_init(&plan, &arena);
     add_removal(&plan, id);
     int result = ph_db_apply(db, &plan, err);
+    if (result == PH_OK) {
+        char text[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(id, text);
+        ph_problem_clear(log, PH_PROBLEM_QUEUE_UNREADABLE, text);
+    }
     ph_arena_fini(&arena);
     return result;
 }
@@ -181,7 +188,7 @@ static int act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_
     if (result == PH_OK && load.adopted == PH_OK) {
         result = ph_queue_act_owned(journal->queue, id, action, err);
     } else if (result == PH_OK && action == PH_QUEUE_DELETE) {
-        result = delete_damaged(journal->options->db, id, err);
+        result = delete_damaged(journal->options->db, journal->options->log, id, err);
     } else if (result == PH_OK) {
         result = ph_fail(err, load.adopted, "%.200s; the message can only be deleted", load.reason.text);
     }

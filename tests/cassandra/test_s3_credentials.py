@@ -10,6 +10,7 @@ from one_node import DOMAIN
 
 from support.account import Account
 from support.posthouse import Server
+from support.problems import repairing
 from support.s3 import BUCKET
 from support.seaweedfs import SeaweedFS
 
@@ -56,8 +57,9 @@ def test_temporary_credentials_rotate_without_a_restart(make_keyspace, tmp_path)
             wait_for_event(server, account, "s3-key-not-reloaded")
             account.deliver(MESSAGES[1])
 
-            replace(key_file, access, secret)
-            wait_for_event(server, account, "s3-key-reloaded")
+            with repairing(server, "s3-key"):
+                replace(key_file, access, secret)
+                wait_for_event(server, account, "s3-key-reloaded")
             with pytest.raises(smtplib.SMTPDataError, match="451"):
                 account.deliver(MESSAGES[2])
 

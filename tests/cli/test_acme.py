@@ -13,6 +13,7 @@ import pytest
 from support.dns import NameServer
 from support.pebble import Pebble, certificates, new_address, server_for, wait_for
 from support.posthouse import Server
+from support.problems import assert_reported
 from support.process import run, until
 
 HOST = "mx.example.org"
@@ -176,6 +177,7 @@ def test_it_starts_without_the_ca_and_renews_when_due():
         before = certificates(server)[HOST]
         assert ca.url in before["error"]
         assert HOST in health(server)
+        assert assert_reported(server, "certificates", HOST)["command"] == "posthouse certificate list"
         ca.start()
         wait_for(server, "certificate-issued", 2)
         assert key_digest(server.address("pop3", "implicit")) == before["key_digest"]

@@ -10,6 +10,7 @@ import time
 import pytest
 
 from support.damage import change, rows
+from support.problems import assert_cleared, assert_reported
 
 from conftest import SETTINGS, USER, Store
 
@@ -84,6 +85,7 @@ def test_a_rolled_back_database_is_reported_and_its_mail_saved(filled, evidence)
 
     filled.start()
     assert [event["segment"] for event in filled.events("commits-lost")] == ["1"]
+    assert_reported(filled, "content", "lost commits")
     filled.deliver(message(5), USER)
     filled.stop()
     [finding] = findings(filled)
@@ -98,6 +100,7 @@ def test_a_rolled_back_database_is_reported_and_its_mail_saved(filled, evidence)
     assert filled.cli("message", "show", USER, filled.json("message", "list", USER)[-1]["id"]).stdout.endswith(message(3))
     shutil.rmtree(filled.data_dir / "lost")
     assert findings(filled, "--full") == []
+    assert_cleared(filled.start(), "content")
 
 
 def test_the_right_database_can_be_put_back_after_a_start_with_an_old_one(filled):

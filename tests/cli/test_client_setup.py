@@ -13,6 +13,7 @@ from xml.sax.saxutils import escape
 import pytest
 
 from support.posthouse import Server
+from support.problems import repairing
 
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls} for protocol, tls in [
     ("imap", "starttls"), ("imap", "implicit"), ("pop3", "none"), ("submission", "starttls"), ("jmap", "implicit"), ("http", "none")]]
@@ -111,3 +112,6 @@ def test_an_optional_listener_whose_port_is_taken():
         with Server(listeners=[web, LISTENERS[0]]) as server:
             assert len(server.events("listener-skipped")) == 1
             assert [event["protocol"] for event in server.events("listening")] == ["imap"]
+            with repairing(server, "listener", "jmap"):
+                taken.close()
+                server.restart()

@@ -10,6 +10,7 @@ from conftest import PASSWORD, SETTINGS, USER, Store
 from support import damage, mirror, preload
 from support.jmap import Jmap
 from support.preload import move_to
+from support.problems import repairing
 from support.process import until
 
 ROW = "name = 'trusted date'"
@@ -76,7 +77,8 @@ def test_nothing_expires_after_a_jump_until_the_date_is_confirmed(site):
     site.restart()
     assert state(site) == "ahead"
 
-    assert site.json("clock", "confirm")["state"] == "trusted" and site.events("clock-trusted")
+    with repairing(site, "clock"):
+        assert site.json("clock", "confirm")["state"] == "trusted" and site.events("clock-trusted")
     site.restart()
     assert health(site) == "healthy" and not any("clock" in warning for warning in expire_all(site))
     assert counts(site) == (0, 1)  # the message from INBOX is in the vault now

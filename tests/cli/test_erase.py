@@ -15,6 +15,7 @@ from support.cassandra import free_ports
 from support.erasure import PASSWORD, SETTINGS, Site, erase, places
 from support.jmap import Jmap
 from support.posthouse import ROOT, WITH_JMAP, Server
+from support.problems import repairing
 from support.process import until
 from support.site import Site as SendingSite
 
@@ -180,7 +181,8 @@ def test_files_that_may_be_the_only_copy_need_force():
         assert places(erase(server, "--force", "--dry-run"), "pending") >= {"lost", "transfer"}
         hits = markers.in_directory(server.data_dir, site.doomed)
         assert {place.split("/")[0] for place in markers.places(hits)} >= {"lost", "transfer", "segments"}
-        assert places(erase(server, "--force"), "erased") >= {"lost", "transfer", "uploads"}
+        with repairing(server, "erasure-left"):
+            assert places(erase(server, "--force"), "erased") >= {"lost", "transfer", "uploads"}
         site.assert_erased(server.data_dir)
 
 

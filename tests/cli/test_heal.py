@@ -17,6 +17,7 @@ from support.account import Account
 from support.damage import change, flip, place_of, rows
 from support.encryption import Key, with_key
 from support.mirror import Machine, pair, queue_one, relaying
+from support.problems import repairing
 from support.process import until
 from support.releases import THIRD, release_binary
 from support.smtp_sink import Sink
@@ -122,11 +123,11 @@ def test_the_scrub_reads_all_content_and_damage_stays_in_health_until_the_messag
     await_health(server, "degraded")
     server.restart()
     assert "1 damaged record" in content(server)["cause"]
-    assert "content" in [item["kind"] for item in server.json("attention")["items"]]
     [finding] = check(server, code=65)
     server.cli("message", "delete", ALICE, finding["message"])
     check(server, code=65)
-    server.cli("deleted", "purge", ALICE, finding["message"], "--yes")
+    with repairing(server, "content", "1 damaged record"):
+        server.cli("deleted", "purge", ALICE, finding["message"], "--yes")
     await_health(server, "healthy")
 
 

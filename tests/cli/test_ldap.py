@@ -15,6 +15,7 @@ from test_lifecycle import change_store
 from support.certificates import Authority
 from support.client_certificates import root_ca, rule
 from support.logins import DENIED, OK, PROTOCOLS, TEMPORARY, listeners, session, with_password, with_token
+from support.problems import repairing
 from support.slapd import BASE, MANAGER, MANAGER_PASSWORD, Slapd, free_ports
 
 from conftest import PASSWORD, SETTINGS, USER, Store
@@ -255,8 +256,9 @@ def test_an_outage_is_temporary(slapd, serve):
         may_send_as(server, BOB, BOB)
     assert f'posthouse_ldap_server_up{{server="{slapd.url}"}} 0' in server.lines("metrics")
     assert [line for line in server.lines("health") if line.startswith("ldap") and "degraded" in line]
-    slapd.start()
-    assert login(server, BOB) == 0
+    with repairing(server, "ldap", slapd.url):
+        slapd.start()
+        assert login(server, BOB) == 0
 
 
 @pytest.mark.tsan

@@ -10,6 +10,7 @@ from support.certificates import Authority
 from support.imap import Plain
 from support.logins import DENIED, OK, TEMPORARY
 from support.organisation import LOCKED, Organisation
+from support.problems import assert_reported, repairing
 from support.process import until
 from support.site import PASSWORD, Site, is_closed, is_open
 from support.slapd import BASE, Slapd
@@ -131,6 +132,10 @@ def test_an_ambiguous_member_does_not_stop_a_group(site, slapd):
     slapd.add(f"cn=board,{BASE}", "groupOfNames", mail=BOARD, member=[*members, elsewhere])
     assert [site.receive(ANN), site.receive(BOARD)] == [451, 250] and site.inbox(BOB) == ["hello"]
     assert ANN in str(site.server.events("ldap-ambiguous")) and elsewhere in str(site.server.events("ldap-referral"))
+    assert_reported(site.server, "ldap-referral", elsewhere)
+    with repairing(site.server, "ldap-ambiguous", ANN):
+        slapd.delete(members[1])
+        assert site.receive(ANN) == 250
 
 
 def test_posters_hold_for_every_address_of_a_group_and_when_it_is_nested(site, slapd):

@@ -13,6 +13,7 @@ import pytest
 
 from support.account import Account
 from support.mirror import Machine, Relay, pair, queue_one, relaying
+from support.problems import assert_cleared, assert_reported
 from support.process import until
 from support.releases import THIRD, release_binary
 from support.small_disk import SmallDisk
@@ -321,6 +322,7 @@ def test_a_full_mirror_applies_removals_and_uses_their_space(stack):
         Account(primary, ALICE, PASSWORD).deliver(letter("large") + lines)
     mirror.run("mirror")
     until(lambda: mirror.events("mirror-failed"))
+    assert_reported(mirror, "mirror")
     copied = messages(mirror)
     assert 0 < len(copied) < 20
     kept = [one for one in messages(primary) if one not in copied][:5]
@@ -330,6 +332,7 @@ def test_a_full_mirror_applies_removals_and_uses_their_space(stack):
     primary.cli("deleted", "purge", ALICE, "--yes", "--days", "0")
     mirror.catch_up()
     assert messages(mirror) == kept
+    assert_cleared(mirror, "mirror")
     mirror.stop()
 
 

@@ -27,6 +27,7 @@ from support.logins import (
     with_password,
     with_token,
 )
+from support.problems import repairing
 from support.process import until
 
 BOB = "bob@example.org"
@@ -207,8 +208,9 @@ def test_an_outage_is_temporary_and_locks_nobody_out(serve, provider):
         assert [with_token(server, protocol, token) for protocol in PROTOCOLS] == [TEMPORARY] * 5
         assert with_token(server, "imap", "opaque") == TEMPORARY
     assert server.events("oidc-unavailable")
-    provider.failure = None
-    assert with_token(server, "imap", token) == OK
+    with repairing(server, "oidc", "too large"):
+        provider.failure = None
+        assert with_token(server, "imap", token) == OK
     provider.failure = (503, b"")
     provider.requests.clear()
     assert with_token(server, "jmap", token) == OK

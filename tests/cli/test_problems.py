@@ -3,15 +3,19 @@
 
 import contextlib
 import re
+import shutil
 import signal
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from conftest import SETTINGS, Store
+from conftest import PASSWORD, SETTINGS, USER, Store
 
 from support import preload
+from support.damage import change
 from support.dns import NameServer
+from support.logins import DENIED, OK, listeners, with_password
+from support.problems import repairing
 from support.process import until
 
 
@@ -20,7 +24,7 @@ def server() -> Iterator[Any]:
     with contextlib.ExitStack() as stack:
         names = stack.enter_context(NameServer({}, port=0))
         settings = {"problems": {"check_seconds": 1}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"}}
-        yield stack.enter_context(Store(settings=SETTINGS | settings))
+        yield stack.enter_context(Store(settings=SETTINGS | settings, listeners=listeners()))
 
 
 def problems(server: Any) -> dict[str, Any]:
@@ -72,6 +76,36 @@ def test_a_failed_backup_is_found_unasked_and_keeps_its_beginning(server: Any) -
     assert problems(server)["backup"]["since"] == since
     server.cli("backup", copies, "--keep", "2")
     until(lambda: gauges(server) == set())
+
+
+def test_an_unusable_password_hash_is_a_problem_of_the_domain_until_a_new_one_is_set(server: Any) -> None:
+    server.add_alice().stop()
+    change(server, "UPDATE user SET alg = 'unheard-of'")
+    assert with_password(server.start(), "pop3", USER, PASSWORD) == DENIED
+    with repairing(server, "password-hash", USER) as problem:
+        assert (problem["domain"], problem["command"]) == ("example.org", f"posthouse user passwd {USER}")
+        server.user_passwd(USER, PASSWORD)
+    assert with_password(server, "pop3", USER, PASSWORD) == OK
+
+
+def test_a_history_that_cannot_be_written_is_a_problem(server: Any) -> None:
+    history = server.add_alice().data_dir / "history"
+    server.restart()
+    shutil.rmtree(history)
+    server.deliver(b"Subject: one\n\nText\n", USER)
+    with repairing(server, "job", "the job history fails"):
+        history.mkdir()
+        server.deliver(b"Subject: two\n\nText\n", USER)
+
+
+def test_a_text_index_that_cannot_start_is_a_problem(server: Any) -> None:
+    index = server.data_dir / "text-index.db"
+    server.stop()
+    index.unlink(missing_ok=True)
+    index.mkdir()
+    with repairing(server.start(), "text-index"):
+        index.rmdir()
+        server.restart()
 
 
 def test_a_key_that_needs_a_restart_is_a_notice_until_then(server: Any) -> None:

@@ -14,6 +14,7 @@ import pytest
 from conftest import PASSWORD, USER, Store
 from test_server import certificate_of, reload, serve
 
+from support.problems import repairing
 from support.process import until
 
 NOBODY = pwd.getpwnam("nobody")
@@ -140,8 +141,9 @@ def test_a_key_that_only_root_reads_is_warned_of_and_reload_needs_it_readable(dr
     reload(dropping)
     assert dropping.events("reload-failed")
     assert certificate_of(dropping) == first
-    os.chmod(key, 0o644)
-    reload(dropping)
+    with repairing(dropping, "unreadable-key", str(key)), repairing(dropping, "reload"):
+        os.chmod(key, 0o644)
+        reload(dropping)
     assert certificate_of(dropping) != first
 
 

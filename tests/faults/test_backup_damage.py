@@ -11,6 +11,7 @@ from support.account import Account
 from support.backups import FAILURE, SEGMENTS, backup_metrics, generations, random_message, rewrite_manifest
 from support.damage import flip, place_of
 from support.posthouse import Server
+from support.problems import repairing
 
 MESSAGES = [random_message(number, 400_000) for number in range(5)]
 
@@ -146,6 +147,7 @@ def test_backups_after_a_jump_of_the_date_remove_nothing_for_a_week(site):
     move_in_time(generations(directory)[0], -366)
     for _ in range(2):
         assert "366 days" in back_up(server, directory, "--keep", 1)["not_pruned"]
-    for generation in generations(directory):
-        move_in_time(generation, -8)
-    assert back_up(server, directory, "--keep", 1)["removed"] == 3
+    with repairing(server, "backup-not-pruned", "366 days"):
+        for generation in generations(directory):
+            move_in_time(generation, -8)
+        assert back_up(server, directory, "--keep", 1)["removed"] == 3

@@ -18,7 +18,8 @@ from support.imap import Client, Plain, Refused
 from support.jmap import Jmap
 from support.octets import assert_delivered
 from support.posthouse import Server
-from support.process import until
+from support.problems import assert_reported
+from support.process import run, until
 from support.small_disk import SmallDisk
 
 DISK_BYTES = 32 << 20
@@ -167,6 +168,21 @@ def test_deleting_clears_a_disk_that_mail_filled(kind):
             deliver_when_accepted(account, kept[-1])
         assert account.server.events("disk-has-space")
         account.assert_holds(*kept)
+
+
+def test_the_refusal_of_a_large_message_is_logged_once_and_the_remedy_shows_what_takes_the_space():
+    with serving("tmpfs") as (account, disk):
+        server = account.server
+        disk.fill()
+        os.truncate(disk.filler, disk.filler.stat().st_size - (3 << 20))
+        large = message(1, 3 << 20)
+        assert [is_accepted(account, content) for content in (large, SMALL, large)] == [False, True, False]
+        [event] = server.events("disk-full")
+        assert int(event["refused_bytes"]) > 2 << 20
+        command = assert_reported(server, "disk", "large messages are refused")["command"]
+        assert run(*disk.prefix, "sh", "-c", command).stdout.split()[-1].decode() == str(server.data_dir)
+        disk.filler.unlink()
+        assert is_accepted(account, large) and len(server.events("disk-has-space")) == 1
 
 
 @pytest.mark.parametrize("interruption", [None, "stop", "kill9"])

@@ -17,6 +17,7 @@ from support import faults
 from support.account import Account, retrieve
 from support.damage import flip, place_of, rows
 from support.octets import assert_delivered
+from support.problems import assert_cleared, assert_reported, repairing
 
 SEALED = 2
 PASSWORD = "correct-horse-battery"
@@ -64,6 +65,8 @@ def test_a_full_disk(server, accounts, is_torn):
         assert_refused(accounts[0], *FULL, SMALL[0], LARGE)
         # Reading needs no room.
         accounts[0].assert_holds(*SMALL)
+        assert_reported(server, "store", "full")
+    assert_cleared(server, "store")
     assert any("No space left on device" in line["reason"] for line in server.events("trouble"))
     accounts[0].deliver(LARGE)
     accounts[0].assert_holds(*SMALL, LARGE)
@@ -94,8 +97,11 @@ def test_a_file_system_that_becomes_read_only(server, accounts):
         assert_refused(accounts[0], *TROUBLE, SMALL[0], LARGE)
         accounts[0].assert_holds(*SMALL)
         assert server.cli("status", check=False).returncode == 0
+        assert assert_reported(server, "store")["severity"] == "critical"
     assert any("Read-only file system" in line["reason"] for line in server.events("trouble"))
     accounts[0].deliver(SMALL[0])
+    assert_cleared(server, "store")
+    assert_cleared(server, "store-writes")
     accounts[0].assert_holds(*SMALL, SMALL[0])
 
 
@@ -126,7 +132,8 @@ def test_a_failed_sync_ends_writing_until_a_restart(server, accounts):
     health = server.cli("--json", "health", check=False)
     unhealthy = {one["componentName"]: one["cause"] for one in json.loads(health.stdout) if one["status"] == "unhealthy"}
     assert health.returncode == 69 and unhealthy.keys() & {"store", "content"} and all(unhealthy.values()), health.stdout
-    server.restart()
+    with repairing(server, "store"):
+        server.restart()
     held = accounts[0].fetch()
     assert_delivered(held[:len(SMALL)], SMALL)
     assert_delivered(held[len(SMALL):], [SMALL[0]] * (len(held) - len(SMALL)))
@@ -157,6 +164,7 @@ def test_a_damaged_record(server, accounts, column):
     path, offset, length = place_of(server, column, 1)
     flip(path, offset + length - 17)
     assert_only_one_is_damaged(server, accounts, 1, r"\[SYS/PERM\]", "corrupt")
+    assert_reported(server, "content", "1 damaged record")
 
 
 def test_a_torn_segment(server, accounts):
@@ -234,13 +242,14 @@ def test_the_newest_segment_is_missing(server, accounts, is_torn):
     accounts[1].deliver(*SMALL)
     accounts[1].assert_holds(*SMALL)
 
-    path.with_suffix(".whole").write_bytes(whole)
-    path.with_suffix(".whole").rename(path)
-    if is_torn:
-        # Some file was there, so that another one is must be seen: once a minute, or now.
-        server.cli("check")
-    accounts[0].assert_holds(*SMALL)
-    assert server.cli("check", "--full", check=False).returncode == 0
+    with repairing(server, "content", "1 missing or truncated segment"):
+        path.with_suffix(".whole").write_bytes(whole)
+        path.with_suffix(".whole").rename(path)
+        if is_torn:
+            # Some file was there, so that another one is must be seen: once a minute, or now.
+            server.cli("check")
+        accounts[0].assert_holds(*SMALL)
+        assert server.cli("check", "--full", check=False).returncode == 0
     assert away_segments(server) == 0
     server.restart()
     accounts[0].assert_holds(*SMALL)
@@ -288,3 +297,4 @@ def test_no_descriptors_for_a_while(server, accounts):
         assert server.counted[1] == 5
     accounts[0].assert_holds(*SMALL)
     assert server.events("accept-failed")
+    assert_reported(server, "accept", "out of file descriptors")

@@ -5,6 +5,7 @@ import contextlib
 import smtplib
 
 import pytest
+from cryptography.x509.oid import ExtendedKeyUsageOID
 from network import new_address
 from routed import STRICT_SANDBOX, routed, send_to_each, verdicts
 from sending import PASSWORD, USER, inbox, letter
@@ -94,6 +95,13 @@ def test_settings_that_cannot_work_are_refused(ca):
         with contextlib.closing(Server({"outbound": {"mode": "relay", "relay_host": "127.0.0.1", **keys}})) as server:
             result = server.cli("check-config", check=False)
             assert result.returncode == 78 and problem in result.stderr.decode()
+
+
+def test_a_certificate_without_client_auth_gets_a_warning(ca):
+    for usage, is_warned in [(ExtendedKeyUsageOID.CLIENT_AUTH, False), (ExtendedKeyUsageOID.SERVER_AUTH, True)]:
+        keys = presenting(ca.issue("ours", usage=usage))
+        with contextlib.closing(Server({"outbound": {"mode": "relay", "relay_host": "127.0.0.1", **keys}})) as server:
+            assert (b"lacks the extended key usage clientAuth" in server.cli("check-config").stderr) == is_warned
 
 
 @pytest.mark.parametrize("version", ["TLSv1.2", "TLSv1.3"])

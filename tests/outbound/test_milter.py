@@ -16,6 +16,7 @@ from scripted_milter import CLOSE, SILENT, Milter, packet, texts
 from sending import PASSWORD, USER, inbox, submit
 
 from support import delegation, logins
+from support.problems import repairing
 from support.process import until
 from support.queue_admin import queued
 
@@ -290,6 +291,9 @@ def test_a_broken_milter_defers_mail(make_milter, filtered):
         assert refusal(server, LARGE)[1] == 451, reason
         assert reason in server.events("milter-failed")[-1]["reason"]
     assert inbox(server) == []
+    with repairing(server, "milter", "nobody@example.org"):
+        milter.script = usual
+        assert refusal(server) is None
 
 
 @pytest.mark.parametrize(("action", "code", "stored"), [("tempfail", 451, (0, 0)), ("reject", 550, (0, 0)),

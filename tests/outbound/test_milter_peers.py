@@ -15,6 +15,7 @@ from incoming import STRANGER, connection, receive
 from sending import PASSWORD, USER, inbox, letter, submit
 
 from support.jmap import Jmap
+from support.problems import repairing
 from support.process import WITH_US, end, program, run, until
 from support.self_service import Page
 from support.zones import signatures
@@ -172,6 +173,18 @@ def test_moves_into_and_out_of_junk_train(controller, make_server, tmp_path):
         client.select("INBOX")
         assert client.search(None, "FLAGGED KEYWORD $Work SUBJECT one")[1] == [b"2"]
     assert ["replied 500" in event["reason"] for event in server.events("training-failed")] == [True]
+
+
+def test_failing_training_is_a_problem_until_a_message_is_learned(controller, make_sender, make_sink):
+    keys = {"controller_url": f"http://127.0.0.1:{controller.server_port}/"}
+    server = make_sender(relay=make_sink().address, rspamd=keys)
+    with imap(server) as client:
+        assert client.create("Unwanted (USE (\\Junk))")[0] == "OK"
+        for subject in ("unlearnable", "unlearnable", "unlearnable", "one"):
+            client.append("INBOX", None, None, letter(subject))
+    transfer(server, "COPY", "INBOX", "Unwanted", "1:3")
+    with repairing(server, "training", "replied 500"):
+        transfer(server, "COPY", "INBOX", "Unwanted", "4")
 
 
 def test_a_reload_starts_and_stops_the_training(controller, make_sender, make_sink):

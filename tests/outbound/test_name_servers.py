@@ -12,10 +12,11 @@ from dns import rcode, rdatatype
 from incoming import connection
 from support.name_server import NameServer
 from network import new_address
-from sending import PASSWORD, USER, letter
+from sending import PASSWORD, USER, letter, submit
 from test_routing import SENT, Forwarder, expect, serving
 
 from support.dns import asking
+from support.problems import assert_reported, repairing
 from support.process import until
 
 MISMATCH = "ab" * 32  # no peer has this key, so mail arrives only without DANE
@@ -132,10 +133,20 @@ def test_a_dead_first_server_is_skipped_until_it_replies(dns, forwarder, make_si
     expect(server, domains("before"))
     assert [first.address in event["reason"] for event in server.events("name-server-down")] == [True]
     expect(server, domains("during"))
-    first.fault = None
-    until(lambda: server.events("name-server-up"))
+    with repairing(server, "name-server", first.address):
+        first.fault = None
+        until(lambda: server.events("name-server-up"))
     expect(server, domains("after"))
     assert not [name for name in first.names if "during" in name] + [name for name in second.names if "after" in name]
+
+
+def test_the_only_server_is_a_problem_until_it_replies(dns, forwarder, make_sink, make_sender):
+    dns.publish(f"example.net. A {make_sink().host}")
+    only = forwarder("silent")
+    server = make_sender(dns=in_order(dns, only, dnssec="off"))
+    submit(server, ["bob@example.net"], letter())
+    with repairing(server, "name-server", only.address):
+        only.fault = None
 
 
 def test_a_refusal_goes_to_the_next_server(dns, forwarder, make_sink, make_sender):
@@ -159,6 +170,9 @@ def test_a_later_server_without_dnssec(dns, forwarder, make_sink, make_sender, m
     first.fault = "silent"
     expect(server, {"three.test": result})
     assert second.address in server.events("dnssec-unavailable")[-1]["reason"]
+    with repairing(server, "dnssec", second.address) as problem:
+        assert problem["severity"] == ("warning" if mode == "require" else "notice")
+        first.fault = None
 
 
 def test_require_uses_a_later_server_with_dnssec(dns, forwarder, make_sink, make_sender):
@@ -171,6 +185,7 @@ def test_a_server_that_denies_without_proof(dns, forwarder, make_sink, make_send
     server = make_sender(dns=forwarder("denies without proof"))
     expect(server, {"example.net": SENT})
     assert ["no signed proof" in event["reason"] for event in server.events("dnssec-unavailable")] == [True]
+    assert_reported(server, "dnssec", "no signed proof")
 
 
 @pytest.mark.asan

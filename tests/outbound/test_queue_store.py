@@ -12,6 +12,7 @@ from support.damage import change, flip, rows
 from support.metrics import metrics_of
 from support.outbound_ledger import queued, wait_until_sent
 from support.posthouse import Server
+from support.problems import repairing
 from support.process import program, resident_kib, run, until
 
 SUBJECTS = ["first", "second", "third"]
@@ -130,7 +131,8 @@ def test_a_damaged_record_is_reported_and_can_be_deleted(stopped, sink):
     assert stopped.events("queue-record-damaged")[0]["queue_id"] == first
     until(lambda: [(message["id"], message["state"]) for message in queued(stopped)] == [(first, "held")])
     assert b"can only be deleted" in stopped.cli("queue", "release", first, check=False).stderr
-    stopped.cli("queue", "delete", first, "--yes")
+    with repairing(stopped, "queue-unreadable", first):
+        stopped.cli("queue", "delete", first, "--yes")
     assert queued(stopped) == [] and findings(stopped, "--full") == []
 
 

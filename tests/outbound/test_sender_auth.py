@@ -18,6 +18,7 @@ from sending import PASSWORD, USER, inbox, letter, submit
 from support import queue_admin
 from support.jmap import Jmap
 from support.metrics import metrics_of
+from support.problems import repairing
 from support.process import run
 from support.self_service import Page
 
@@ -250,7 +251,9 @@ def test_a_blocklist_with_wrong_test_entries_is_reported_and_ignored(make_mx):
     assert {line["zone"]: line["reason"] for line in server.events("blocklist") if line["level"] == "warning"} == faults
     found = server.cli("--set", f"sender_auth.blocklists=[bl.example, {', '.join(faults)}]", "doctor", check=False).stdout.decode()
     assert dict(re.findall(r"the blocklist (\S+) (.*)", found)) == faults
-    assert send(server, LISTED) == f"550 5.7.1 Client address {LISTED} is on a blocklist"  # a private list without the test entry
+    assert all(send(server, GOOD).startswith("250 ") for _ in range(2))
+    with repairing(server, "blocklist", "untested.example"):  # a private list without the test entry
+        assert send(server, LISTED) == f"550 5.7.1 Client address {LISTED} is on a blocklist"
 
 
 def test_junk_actions(make_mx):

@@ -16,6 +16,7 @@ from scripted_milter import Milter, packet
 from sending import NOBODY, PASSWORD, USER, inbox, spool_of, wait_for_inbox
 
 from support.posthouse import Server
+from support.problems import assert_reported
 from support.process import until
 from support.queue_admin import queued
 
@@ -256,6 +257,7 @@ def test_a_spool_with_another_mode_is_not_used(make_sender, sendmail):
     assert b"must have mode 3733" in sendmail(server, "alice", code=75).stderr
     server.start()
     assert "mode 3733" in server.events("no-sendmail-spool")[0]["reason"]
+    assert_reported(server, "sendmail", "mode 3733")
     server.stop()
     server.config["sendmail"] = {"spool": str(spool_of(server))}
     server.write_config()

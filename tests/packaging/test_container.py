@@ -261,6 +261,7 @@ def test_the_compose_file_fits_the_image(compose, image):
     assert published == {("127.0.0.1" if port == "8000" else "0.0.0.0", port, port) for port in image.settings["EXPOSE"].split()}
     others = [port["host_ip"] for name, one in compose["services"].items() if name != "posthouse" for port in one.get("ports", [])]
     assert others == ["127.0.0.1"]
+    assert all(one["logging"]["driver"] == "local" and not one.get("image", "").endswith(":latest") for one in compose["services"].values())
     assert containers.is_ignored(pathlib.Path("packaging/container/.env"), containers.lines_of(ROOT / ".dockerignore"))
 
 

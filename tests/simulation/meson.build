@@ -102,6 +102,7 @@ endif
 
 world_link_args = []
 foreach name : [
+  'ph_account_state_set',
   'ph_http_admit_user',
   'ph_http_header',
   'ph_http_is_gone',
@@ -111,6 +112,8 @@ foreach name : [
   'ph_http_server_new',
   'ph_http_server_start',
   'ph_http_server_stop',
+  'ph_problem_raise',
+  'ph_problems_sweep',
   'ph_resolver_new',
 ]
   world_link_args += '-Wl,--wrap=' + name
@@ -133,6 +136,7 @@ simulator = executable(
     'world/judge_accounts.c',
     'world/judge_listings.c',
     'world/judge_mail.c',
+    'world/judge_problems.c',
     'world/link.c',
     'world/main.c',
     'world/output.c',

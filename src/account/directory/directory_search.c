@@ -6,6 +6,7 @@
 
 #include "account/address.h"
 #include "account/directory/directory-private.h"
+#include "base/problems.h"
 #include "directory/ldap_value.h"
 #include "store/account/directory_link.h"
 
@@ -284,12 +285,34 @@ int ph_directory_check_dn(const struct ph_directory_lookup *lookup, const struct
     return entry != NULL && ph_bytes_eq(id_of(lookup, entry), user->id) ? PH_OK : PH_ENOTFOUND;
 }
 
-static int fail_ambiguous(const struct ph_directory_lookup *lookup, struct ph_bytes name)
+/* A name can be ambiguous for logins and not for mail, or the reverse. */
+static const char *problem_subject(const struct ph_directory_lookup *lookup, struct ph_bytes name,
+                                   bool is_login)
+{
+    return ph_arena_printf(lookup->arena, "%s %s", is_login ? "login" : "address",
+                           ph_arena_strdup(lookup->arena, name));
+}
+
+static int fail_ambiguous(const struct ph_directory_lookup *lookup, struct ph_bytes name, bool is_login)
 {
     const char *text = ph_arena_printf(lookup->arena, "%s %.120s: change all but one", AMBIGUOUS,
                                        ph_arena_strdup(lookup->arena, name));
     ph_log_event(lookup->directory->options.log, PH_LOG_WARNING, "ldap-ambiguous", "%s", text);
+    ph_problem_raise(
+        lookup->directory->options.log,
+        &(struct ph_problem){PH_PROBLEM_LDAP_AMBIGUOUS, text, problem_subject(lookup, name, is_login)});
     return ph_fail(lookup->err, PH_EUNAVAILABLE, "%s", text);
+}
+
+/* Ends the problem of NAME if RESULT, which it returns, is a success. */
+static int note_lookup(const struct ph_directory_lookup *lookup, struct ph_bytes name, bool is_login,
+                       int result)
+{
+    if (result == PH_OK) {
+        ph_problem_clear(lookup->directory->options.log, PH_PROBLEM_LDAP_AMBIGUOUS,
+                         problem_subject(lookup, name, is_login));
+    }
+    return result;
 }
 
 bool ph_directory_is_ambiguity(const struct ph_error *err)
@@ -314,7 +337,7 @@ static int settle(const struct ph_directory_lookup *lookup, const struct claims 
     const bool has_holder = claims->holder.id.len > 0;
     if (has_holder ? claims->holder.is_disabled && claims->enabled > 0 && !is_login
                    : claims->count > 1 && claims->enabled != 1) {
-        return fail_ambiguous(lookup, claims->best.address);
+        return fail_ambiguous(lookup, claims->best.address, is_login);
     }
     *out_user = has_holder ? claims->holder : claims->best;
     return PH_OK;
@@ -385,7 +408,7 @@ int ph_directory_find_address(const struct ph_directory_lookup *lookup, struct p
     }
     *out_targets = ph_arena_bytes(lookup->arena, out_user->id.len > 0 ? PH_BYTES("") : ph_buf_view(&others));
     ph_buf_fini(&others);
-    return result;
+    return note_lookup(lookup, address, false, result);
 }
 
 int ph_directory_find_login(const struct ph_directory_lookup *lookup, struct ph_bytes name,
@@ -416,9 +439,10 @@ int ph_directory_find_login(const struct ph_directory_lookup *lookup, struct ph_
         result = pick_owner(lookup, entries, name, out_user, NULL);
     }
     if (result != PH_OK || out_user->id.len > 0 || entries == NULL) {
-        return result;
+        return note_lookup(lookup, name, true, result);
     }
-    result = entries->next != NULL ? fail_ambiguous(lookup, name)
-                                   : ph_directory_address_of(lookup, entries, &address);
+    result = entries->next != NULL
+                 ? fail_ambiguous(lookup, name, true)
+                 : note_lookup(lookup, name, true, ph_directory_address_of(lookup, entries, &address));
     return result == PH_OK && address.len > 0 ? read_user(lookup, entries, address, out_user) : result;
 }

@@ -6,6 +6,7 @@
 
 #include "admin/operations/operations-private.h"
 #include "base/future.h"
+#include "base/problems.h"
 #include "base/rfc3339.h"
 #include "db/restored.h"
 #include "store/task_progress.h"
@@ -71,6 +72,9 @@ int ph_backup_state_record(const struct ph_admin *admin, const char *directory,
     json_t *outcome = describe(directory, counts, failure);
     json_object_set_new(outcome, "diskBytes", json_integer((json_int_t)counts->disk_bytes));
     json_object_set_new(outcome, "time", ph_op_date(now_ms));
+    if (counts->not_pruned[0] != '\0') {
+        json_object_set_new(outcome, "notPruned", ph_op_string(ph_bytes_str(counts->not_pruned)));
+    }
     char *text = json_dumps(outcome, JSON_COMPACT);
     json_decref(outcome);
     if (text == NULL) {
@@ -87,6 +91,14 @@ int ph_backup_state_record(const struct ph_admin *admin, const char *directory,
         ph_store_task_progress_remove(&plan, ph_bytes_str(FAILURE_ROW));
     }
     const int result = ph_db_apply(admin->db, &plan, err);
+    if (result != PH_OK && failure != NULL) {
+        ph_problem_raise(admin->log,
+                         &(struct ph_problem){PH_PROBLEM_BACKUP_UNRECORDED,
+                                              ph_arena_printf(&arena, "the last backup failed: %s", failure),
+                                              "unrecorded"});
+    } else {
+        ph_problem_clear(admin->log, PH_PROBLEM_BACKUP_UNRECORDED, NULL);
+    }
     ph_arena_fini(&arena);
     free(text);
     return result;

@@ -38,6 +38,7 @@ static void open_dns(const struct ph_admin *admin, struct ph_dns_query *query)
         .server_count = admin->dns_server_count,
         .dnssec = PH_DNSSEC_OFF,
         .log = admin->log,
+        .is_temporary = true,
     };
     struct ph_resolver *resolver = NULL;
     int result =

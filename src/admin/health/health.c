@@ -5,6 +5,7 @@
  */
 #include "admin/health/health.h"
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,6 +73,12 @@ static void record(const struct look *look, const struct ph_health_finding *find
     if (problem.id == PH_PROBLEM_CERTIFICATES && admin->acme != NULL) {
         problem.command = "posthouse certificate list";
         problem.page = "#/certificates";
+    }
+    char command[PATH_MAX + 64];
+    if (problem.id == PH_PROBLEM_DISK) { /* the largest directories of the whole file system */
+        (void)snprintf(command, sizeof command, "du -xh -d 4 $(stat -L -c %%m %s) | sort -h | tail -20",
+                       admin->data_dir);
+        problem.command = command;
     }
     ph_problem_raise(admin->log, &problem);
 }

@@ -17,6 +17,7 @@
 #include "admin/operations/operations.h"
 #include "blob/segment/damage.h"
 #include "blob/segment/unnamed.h"
+#include "db/reserve.h"
 #include "db/trusted_date.h"
 #include "mailbox/notify/notifier.h"
 #include "net/client_ca.h"
@@ -144,6 +145,12 @@ void ph_health_disk(const char *directory, uint64_t message_max_bytes, struct ph
 static void check_disk(const struct ph_health_options *options, struct ph_health_finding *finding)
 {
     ph_health_disk(options->admin->data_dir, options->admin->message_max_bytes, finding);
+    if (finding->status != PH_UNHEALTHY &&
+        ph_reserve_space(ph_reserve_of(options->admin->db)) == PH_SPACE_FULL) {
+        find(finding, PH_UNHEALTHY,
+             "%.100s: mail is refused, because a disk quota leaves no space for the reserve",
+             options->admin->data_dir);
+    }
     const struct ph_held_mail held = ph_held_mail_get(options->admin);
     if (held.fills_disk) {
         const size_t len = strlen(finding->cause);

@@ -12,15 +12,23 @@
 #include "outbound/runner.h"
 
 static const uint64_t HOUR_US = UINT64_C(3600) * 1000 * 1000;
+static const uint64_t DATACENTER_PATIENCE_US = UINT64_C(20) * 1000 * 1000;
 
-/* The checks record their findings themselves, and may answer from their cache. So the survey must not end any. */
-static void check_health(struct ph_survey *survey)
+/* The checks record their findings themselves, and may answer from their cache. So the survey must not end any.
+ * Returns whether the store fails its check. */
+static bool check_health(struct ph_survey *survey)
 {
     struct ph_health_finding findings[PH_HEALTH_MAX];
-    (void)ph_health_look(survey->op->admin->health, NULL, findings);
+    const unsigned count = ph_health_look(survey->op->admin->health, NULL, findings);
     for (unsigned id = PH_PROBLEM_STORE; id <= PH_PROBLEM_CRL; id++) {
         survey->is_unknown[id] = true;
     }
+    bool is_down = false;
+    for (unsigned i = 0; i < count; i++) {
+        is_down |= findings[i].status == PH_UNHEALTHY &&
+                   strcmp(findings[i].component, ph_problem_kinds[PH_PROBLEM_STORE].name) == 0;
+    }
+    return is_down;
 }
 
 /* The health check names no user, because monitoring may not know who is held. */
@@ -56,14 +64,52 @@ static void check_disk_holders(struct ph_survey *survey)
     json_decref(state);
 }
 
-/* A job that runs on demand stays failing until its next run, so an old error is left out. A mirror's runs may last for days. */
-static void check_jobs(struct ph_survey *survey)
+static bool fails_by_outage(const struct ph_periodic_status *job)
+{
+    const int code = job->last_error.code;
+    return job->is_failing &&
+           (code == PH_EUNAVAILABLE || code == PH_EUNKNOWN_OUTCOME || code == PH_EBUSY || code == PH_EFULL);
+}
+
+static bool needs_every_datacenter(const struct ph_periodic_status *job)
+{
+    return ph_bytes_has_word(PH_BYTES("account-feed account-resume deleter queue-lanes"),
+                             ph_bytes_str(job->name));
+}
+
+/* The driver knows only the local nodes, but the job account-feed reads from every datacenter every ten seconds.
+ * Returns whether it fails. One failed read is not reported. */
+static bool check_datacenters(struct ph_survey *survey, const struct ph_periodic_status *jobs, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_periodic_status *job = &jobs[i];
+        if (strcmp(job->name, "account-feed") != 0 || !fails_by_outage(job)) {
+            continue;
+        }
+        if (ph_real_us(survey->op->admin->clock) - job->last_success_us >= DATACENTER_PATIENCE_US) {
+            const char *text = ph_arena_printf(&survey->op->arena, "a datacenter does not respond: %s",
+                                               job->last_error.text);
+            ph_survey_add(survey,
+                          (struct ph_problem){PH_PROBLEM_DATACENTER, text, .since_us = job->last_success_us});
+        }
+        return true;
+    }
+    return false;
+}
+
+/* An outage of the store or of a datacenter is one problem, however many jobs it stops.
+ * A job that runs on demand stays failing until its next run, so an old error is left out. A mirror's runs may last for days. */
+static void check_jobs(struct ph_survey *survey, bool is_store_down)
 {
     const struct ph_admin *admin = survey->op->admin;
     struct ph_arena *arena = &survey->op->arena;
     size_t count = 0;
     struct ph_periodic_status *jobs = ph_periodics_list(admin->log->jobs, &count);
+    const bool is_cut_off = !is_store_down && check_datacenters(survey, jobs, count);
     for (const struct ph_periodic_status *job = jobs; count > 0 && job < jobs + count; job++) {
+        if (fails_by_outage(job) && (is_store_down || (is_cut_off && needs_every_datacenter(job)))) {
+            continue;
+        }
         struct ph_problem problem = {PH_PROBLEM_JOB, .subject = job->name};
         if (job->is_failing &&
             (job->interval_ms > 0 || ph_real_us(admin->clock) < job->last_error_us + HOUR_US)) {
@@ -82,10 +128,10 @@ static void check_jobs(struct ph_survey *survey)
 void ph_survey_server(struct ph_survey *survey)
 {
     struct ph_runner *runner = survey->op->admin->runner;
-    check_health(survey);
+    const bool is_store_down = check_health(survey);
     check_held_mail(survey);
     check_disk_holders(survey);
-    check_jobs(survey);
+    check_jobs(survey, is_store_down);
     if (runner != NULL && ph_runner_is_hold_full(runner)) {
         ph_survey_add(survey,
                       (struct ph_problem){

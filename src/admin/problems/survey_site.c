@@ -4,6 +4,7 @@
 #include "account/identity.h"
 #include "admin/health/backup_state.h"
 #include "admin/health/dns_watch.h"
+#include "admin/health/erasure_state.h"
 #include "admin/problems/survey.h"
 #include "admin/tasks/schedule.h"
 #include "admin/tasks/task_share.h"
@@ -20,7 +21,7 @@ static void add_backup(struct ph_survey *survey)
     struct ph_error problem = {0};
     json_t *state = NULL;
     if (ph_backup_state_read(admin, &state, &problem) != PH_OK) {
-        ph_survey_fail(survey, PH_PROBLEM_BACKUP, PH_PROBLEM_BACKUP, "the state of backups", &problem);
+        ph_survey_fail(survey, PH_PROBLEM_BACKUP, PH_PROBLEM_BACKUP_KEPT, "the state of backups", &problem);
         return;
     }
     const int result = ph_backup_state_check(state, ph_real_ms(admin->clock), &problem);
@@ -30,7 +31,31 @@ static void add_backup(struct ph_survey *survey)
             (struct ph_problem){PH_PROBLEM_BACKUP, problem.text, result == PH_ENOTFOUND ? "none" : "",
                                 .severity = result == PH_ENOTFOUND ? PH_SEVERITY_NOTICE : PH_SEVERITY_USUAL});
     }
+    const json_t *success = json_object_get(state, "lastSuccess");
+    const char *cause = ph_json_text(success, "notPruned");
+    if (result == PH_OK && cause != NULL) {
+        const char *text =
+            ph_arena_printf(&survey->op->arena, "the last backup to %s removed no old generations: %s",
+                            ph_json_text_or_empty(success, "directory"), cause);
+        ph_survey_add(survey, (struct ph_problem){PH_PROBLEM_BACKUP_KEPT, text});
+    }
     json_decref(state);
+}
+
+/* After the deadline, the health check reports it. */
+static void add_erasure(struct ph_survey *survey)
+{
+    const struct ph_admin *admin = survey->op->admin;
+    struct ph_erasure_state state;
+    struct ph_error err = {0};
+    if (ph_erasure_state_get(admin->db, &state, &err) != PH_OK) {
+        ph_survey_fail(survey, PH_PROBLEM_ERASURE_LEFT, PH_PROBLEM_ERASURE_LEFT, "the state of erasures",
+                       &err);
+    } else if (state.started_ms != state.complete_ms && !ph_erasure_is_overdue(admin)) {
+        ph_survey_add(survey, (struct ph_problem){PH_PROBLEM_ERASURE_LEFT,
+                                                  ph_problem_kinds[PH_PROBLEM_ERASURE_LEFT].what,
+                                                  .since_us = state.started_ms * 1000});
+    }
 }
 
 /* A customer learns of its own tasks' failures from those tasks, and the state of backups covers those. */
@@ -245,6 +270,7 @@ void ph_survey_site(struct ph_survey *survey)
 {
     if (survey->is_of_site) {
         add_backup(survey);
+        add_erasure(survey);
         add_postmaster(survey);
     }
     if (survey->is_of_site && survey->op->admin->tasks != NULL) {

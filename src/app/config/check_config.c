@@ -5,6 +5,9 @@
 #include <sysexits.h>
 
 #include <jansson.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
 
 #include "app/cli/output/terminal.h"
 #include "app/config/client_cas.h"
@@ -115,6 +118,34 @@ static void print_settings(const struct ph_config *config)
     json_decref(all);
 }
 
+static void check_client_usage(const char *path, ph_route_warning *warn, void *ctx)
+{
+    BIO *file = path[0] == '\0' ? NULL : BIO_new_file(path, "r");
+    X509 *leaf = file == NULL ? NULL : PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
+    /* Without the extension, every bit is set. */
+    if (leaf != NULL && (X509_get_extended_key_usage(leaf) & XKU_SSL_CLIENT) == 0) {
+        char problem[400];
+        (void)snprintf(problem, sizeof problem,
+                       "the client certificate %.300s lacks the extended key usage clientAuth", path);
+        warn(ctx, problem,
+             "if the other server refuses it, get one with clientAuth from a CA that it trusts");
+    }
+    X509_free(leaf);
+    BIO_free(file);
+    ERR_clear_error();
+}
+
+void ph_config_warn_of_client_usage(const struct ph_config *config, ph_route_warning *warn, void *ctx)
+{
+    const struct ph_config_root *root = config->root;
+    check_client_usage(root->outbound.relay_tls_certificate_file, warn, ctx);
+    for (unsigned i = 0; i < root->outbound.routes_count; i++) {
+        check_client_usage(root->outbound.routes[i].relay_tls_certificate_file, warn, ctx);
+    }
+    check_client_usage(root->mirror.tls_certificate_file, warn, ctx);
+    check_client_usage(root->cassandra.tls_certificate_file, warn, ctx);
+}
+
 static void print_warning(void *ctx, const char *problem, const char *remedy)
 {
     (void)ctx;
@@ -146,6 +177,7 @@ int ph_cli_check_config(const struct ph_cli_call *call)
     }
     if (code == EX_OK) {
         ph_config_warn_of_routes(config, NULL, print_warning, NULL);
+        ph_config_warn_of_client_usage(config, print_warning, NULL);
     }
     /* No error: only the server itself may get the systemd credential. */
     if (code == EX_OK && config->master_key != NULL &&

@@ -17,4 +17,9 @@ int ph_cli_load_config(const struct ph_cli_call *call, struct ph_config **out_co
 int ph_config_tls(const struct ph_config *config, struct ph_tls_context **out_tls,
                   struct ph_error *err) PH_MUST_USE;
 
+/* Warns of each certificate that the server presents as a client, but whose extended key usage does not allow that. */
+void ph_config_warn_of_client_usage(const struct ph_config *config,
+                                    void (*warn)(void *ctx, const char *problem, const char *remedy),
+                                    void *ctx);
+
 #endif

@@ -182,6 +182,10 @@ int ph_server_reload(struct ph_server *server, json_t *restart_keys, struct ph_e
     if (result == PH_OK) {
         ph_problem_clear(&server->log, PH_PROBLEM_RELOAD, NULL);
         ph_problem_clear(&server->log, PH_PROBLEM_RESTART, NULL);
+        ph_problem_clear(&server->log, PH_PROBLEM_KEY_UNREADABLE, NULL);
+        /* The reload may have removed them. Otherwise their next failures raise them again. */
+        ph_problem_clear(&server->log, PH_PROBLEM_MILTER, NULL);
+        ph_problem_clear(&server->log, PH_PROBLEM_TRAINING, NULL);
         ph_config_compare(server->config, config, note_change,
                           &(struct comparison){&server->log, restart_keys});
         ph_config_free(&server->reloaded);

@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "base/periodic.h"
+#include "base/problems.h"
 #include "db/optional.h"
 #include "db/trusted_date.h"
 #include "delivery/filing/script_threads.h"
@@ -168,8 +169,11 @@ static int listen_one(struct ph_server *server, const struct ph_config_listener 
         ph_privileges_lower_again(&server->privileges);
     }
     if (result != PH_OK && config->optional) {
-        ph_log_event(&server->log, PH_LOG_WARNING, "listener-skipped", "%s: %s",
-                     protocols[config->protocol].name, err->text);
+        const char *name = protocols[config->protocol].name;
+        char text[sizeof err->text + 64];
+        (void)snprintf(text, sizeof text, "the optional %.20s listener is not open: %s", name, err->text);
+        ph_problem_raise(&server->log, &(struct ph_problem){PH_PROBLEM_LISTENER, text, config->address});
+        ph_log_event(&server->log, PH_LOG_WARNING, "listener-skipped", "%s: %s", name, err->text);
         *err = (struct ph_error){0};
         return PH_OK;
     }

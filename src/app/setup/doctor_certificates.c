@@ -133,6 +133,11 @@ static void check_own_certificate(struct ph_doctor *doctor, const char *path)
     sk_X509_pop_free(behind, X509_free);
 }
 
+static void report_usage(void *doctor, const char *problem, const char *remedy)
+{
+    ph_doctor_advise(doctor, "A server that checks the usage refuses it.", remedy, problem);
+}
+
 void ph_doctor_certificates(struct ph_doctor *doctor)
 {
     const struct ph_config_root *root = doctor->config->root;
@@ -148,6 +153,7 @@ void ph_doctor_certificates(struct ph_doctor *doctor)
     }
     ph_tls_context_unref(&tls);
     check_client_cas(doctor, &user);
+    ph_config_warn_of_client_usage(doctor->config, report_usage, doctor);
     check_own_certificate(doctor, root->mirror.tls_certificate_file);
     check_own_certificate(doctor, root->outbound.relay_tls_certificate_file);
     for (unsigned i = 0; i < root->outbound.routes_count; i++) {

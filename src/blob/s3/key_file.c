@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/path_error.h"
+#include "base/problems.h"
 
 enum { FILE_BYTES = 16384, RELOAD_MS = 1000 };
 
@@ -130,6 +131,9 @@ static void reload(struct ph_s3_key_file *file)
         ph_log_event(file->log, PH_LOG_INFO, "s3-key-reloaded", "%s has changed", file->path);
     } else if (!is_read && !file->is_failing) {
         ph_log_event(file->log, PH_LOG_WARNING, "s3-key-not-reloaded", "%s", err.text);
+    }
+    if (is_read) {
+        ph_problem_clear(file->log, PH_PROBLEM_S3_KEY, NULL);
     }
     file->is_failing = !is_read;
     file->read_ms = ph_mono_ms(&ph_clock_system);

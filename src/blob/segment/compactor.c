@@ -32,6 +32,8 @@
 
 #include "base/mem.h"
 #include "base/pace.h"
+#include "base/problems.h"
+#include "blob/segment/damage.h"
 #include "blob/segment/store-private.h"
 
 enum { WINDOW_BYTES = 1 << 18, MOVES_MAX = 512, MOVED_BYTES_MAX = 8 << 20 };
@@ -313,6 +315,14 @@ static int keep(struct drain *d, const struct ph_segment_row *row, struct ph_err
     ph_log_u64(&line, "octets", row->live);
     ph_log_str(&line, "reason", "some of its content cannot be read");
     ph_log_end(&line);
+    /* The health check reports damage. Without any, the count of live bytes is wrong. */
+    struct ph_segment_damage damage;
+    if (ph_segment_damage_get(&d->store->base, &damage, &(struct ph_error){0}) == PH_OK &&
+        !ph_segment_damage_exists(&damage)) {
+        ph_problem_raise(
+            d->store->options.log,
+            &(struct ph_problem){PH_PROBLEM_SEGMENT_KEPT, ph_problem_kinds[PH_PROBLEM_SEGMENT_KEPT].what});
+    }
     return ph_segment_apply_one(d->store->db, err, PH_STMT_SEGMENT_STATE, ph_i64(d->number),
                                 ph_i64(PH_SEGMENT_KEPT));
 }

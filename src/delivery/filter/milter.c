@@ -5,6 +5,7 @@
  * ESMTP. The exceptions are replies that close the connection, and a rejection of the connection itself.
  */
 #include "base/mem.h"
+#include "base/problems.h"
 #include "delivery/filter/milter-private.h"
 
 enum { ARGUMENTS_MAX = 65536 };
@@ -84,6 +85,12 @@ static void log_failure(const struct ph_milter_session *session, const struct ph
     ph_log_end(&line);
 }
 
+/* Only a final answer shows that the milter works: it may answer the early stages, and fail on every message. */
+static void note_success(const struct ph_milter_session *session)
+{
+    ph_problem_clear(session->call->client->log, PH_PROBLEM_MILTER, session->config->filter.name);
+}
+
 /* A fault of this server is always temporary, whatever the default action is. */
 static void take_failure(struct ph_milter_session *session, const struct ph_error *err)
 {
@@ -117,6 +124,8 @@ static void take_acceptance(struct ph_milter_session *session, struct ph_smtp_fi
         if (ph_milter_session_apply(session, &err) != PH_OK) {
             log_failure(session, &err, "tempfail");
             call->verdict = PH_SMTP_TEMPFAIL;
+        } else {
+            note_success(session);
         }
     } else if (request->verdict == PH_MILTER_ACCEPT && is_before_mail(call->stage)) {
         decide_session(session, PH_SMTP_CONTINUE, NULL);
@@ -149,7 +158,12 @@ static void take_answer(struct ph_milter_session *session, struct ph_smtp_filter
         take_failure(session, &session->request.error);
         return;
     }
-    switch (session->request.verdict) {
+    const enum ph_milter_verdict verdict = session->request.verdict;
+    if (verdict != PH_MILTER_CONTINUE &&
+        (verdict != PH_MILTER_ACCEPT || call->stage != PH_SMTP_STAGE_MESSAGE)) {
+        note_success(session);
+    }
+    switch (verdict) {
     case PH_MILTER_CONTINUE:
     case PH_MILTER_ACCEPT: take_acceptance(session, call); break;
     case PH_MILTER_REJECT: take_refusal(session, call, PH_SMTP_REJECT); break;

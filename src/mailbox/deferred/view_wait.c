@@ -2,6 +2,7 @@
 /*
  * In profile `deferred`: how long nobody tries to give numbers after it has failed.
  */
+#include "base/problems.h"
 #include "mailbox/deferred/backend.h"
 #include "mailbox/view/views-private.h"
 
@@ -37,6 +38,13 @@ void ph_view_wait_begin(struct ph_mailboxes *mailboxes, struct ph_view *view, co
     uint64_t now_us = ph_mono_us(mailboxes->clock);
     if (ph_view_wait_check(mailboxes, view, NULL) != PH_OK) {
         return;
+    }
+    if (why->code == PH_ELIMIT) { /* the checks of the server find an outage */
+        char id[PH_UUID_TEXT_LEN + 1];
+        char text[sizeof why->text + 96];
+        ph_uuid_format(&view->mailbox, id);
+        (void)snprintf(text, sizeof text, "IMAP lacks the new mail of the mailbox %s: %s", id, why->text);
+        ph_problem_raise(mailboxes->log, &(struct ph_problem){PH_PROBLEM_UIDS, text, id});
     }
     const uint64_t own_us = atomic_exchange(&ph_deferred_view_of(view)->allot_after_us, now_us + AGAIN_US);
     const uint64_t last_us = atomic_exchange(&ph_deferred_of(mailboxes)->last_wait_us, now_us + AGAIN_US);

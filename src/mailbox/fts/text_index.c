@@ -15,6 +15,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/periodic.h"
+#include "base/problems.h"
 #include "db/encryption.h"
 #include "mailbox/fts/block_index.h"
 #include "mailbox/fts/kept_texts.h"
@@ -404,6 +405,9 @@ struct ph_text_index *ph_text_index_new(struct ph_mailboxes *mailboxes, const ch
     index->job = ph_periodic_new(&(struct ph_periodic_options){
         .name = "text-index", .runs_at_start = true, .run = run, .ctx = index, .log = mailboxes->log});
     if (start(index, path, &err) != PH_OK) {
+        char text[sizeof err.text + 64];
+        (void)snprintf(text, sizeof text, "the full-text index did not start: %s", err.text);
+        ph_problem_raise(mailboxes->log, &(struct ph_problem){PH_PROBLEM_TEXT_INDEX, text});
         complain(index, &err);
         ph_text_index_free(&index);
     }

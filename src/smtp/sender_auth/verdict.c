@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns results into an action. The enhanced status codes are those of RFC 7372. */
+#include "base/problems.h"
 #include "smtp/sender_auth/checks.h"
 
 enum { FIELD_BYTES_MAX = 1024 * 1024 };
@@ -132,6 +133,9 @@ static void count_envelope(const struct ph_sender_checks *checks, struct ph_conn
     for (size_t i = 0; i < checks->auth->blocklist_count; i++) {
         const struct ph_dnsbl_answer *answer = &checks->blocklists[i];
         ph_conn_count(conn, PH_COUNT_BLOCKLIST_RESULTS + (unsigned)answer->result, 1);
+        if (answer->result != PH_DNSBL_FAILED) {
+            ph_problem_clear(ph_conn_logger(conn), PH_PROBLEM_BLOCKLIST, answer->zone);
+        }
         if (answer->result != PH_DNSBL_NOT_LISTED) {
             const bool is_listed = answer->result == PH_DNSBL_LISTED;
             struct ph_log_line line;

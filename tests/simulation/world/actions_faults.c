@@ -18,13 +18,17 @@ static int64_t begin(const struct sim_step *step)
     return sim_number(step->words[0]) * SIM_SECOND;
 }
 
-/* Calls SET with true, waits, and calls it with false unless another such fault is still running. */
+/* Calls SET with true, waits, and calls it with false unless another such fault is still running. PROBLEM is the kind that
+ * must be reported in the meantime, or NULL. */
 static void last(const struct sim_step *step, unsigned *running, void (*set)(unsigned node, bool is_on),
-                 unsigned node)
+                 unsigned node, const char *problem)
 {
     const int64_t duration = begin(step);
     ++*running;
     set(node, true);
+    if (problem != NULL) {
+        sim_expect_problem(step, problem, duration);
+    }
     sim_sleep(duration);
     set(node, --*running > 0);
     sim_disturb(sim_now());
@@ -57,7 +61,8 @@ static void disturb_cluster(const struct sim_step *step)
 {
     static void (*const setters[])(unsigned, bool) = {set_cut, set_lag, set_timeouts};
     static unsigned running[sizeof setters / sizeof setters[0]];
-    last(step, &running[step->action->variant], setters[step->action->variant], 0);
+    last(step, &running[step->action->variant], setters[step->action->variant], 0,
+         setters[step->action->variant] == set_cut ? "datacenter" : NULL);
 }
 
 /* The node is in the datacenter of the step's server. */
@@ -66,7 +71,7 @@ static void kill_node(const struct sim_step *step)
     static unsigned running[CQL_NODES_MAX];
     const unsigned count = sim_cassandra.nodes_per_datacenter;
     const unsigned node = step->server % 2 * count + sim_number(step->words[1]) % count;
-    last(step, &running[node], set_node_down, node);
+    last(step, &running[node], set_node_down, node, "cassandra");
 }
 
 static void stop_server(const struct sim_step *step)

@@ -392,6 +392,7 @@ void sim_audit(void)
     sim_await_calm();
     sim_history.is_auditing = true;
     try_all_secrets();
+    sim_judge_reported();
     for (unsigned server = 0; server < 2; server++) {
         (void)sim_admin(server, "queue release --all", NULL);
     }
@@ -426,6 +427,7 @@ void sim_audit(void)
     audit_mail(&all);
     ph_array_fini(&again);
     ph_array_fini(&all);
+    sim_judge_cleared();
     if (strcmp(sim_settings.profile, "lwt-free") == 0 && sim_cassandra.conditional_requests > 0) {
         sim_violation("conditional-statement", 0, "lwt-free ran %llu conditional statements",
                       (unsigned long long)sim_cassandra.conditional_requests);

@@ -17,7 +17,7 @@
 
 enum { CPU_SECONDS_MAX = 120, STALL_ONE_IN = 200, STREAM = 3000, CLOCK_ERROR_MAX_US = 500 };
 
-/* The bugs of docs/internals/guarantee-tests.md. */
+/* The bugs of docs/internals/guarantee-tests.md. judge_problems.c injects its own. */
 static void inject_bug(const char *bug)
 {
     if (strcmp(bug, "local-uids") == 0) {
@@ -27,7 +27,7 @@ static void inject_bug(const char *bug)
         sim_cassandra.replacement = "TTL 1 AND TIMESTAMP";
     } else if (strcmp(bug, "competing-batch") == 0) {
         sim_cassandra.ignores_conditions = true;
-    } else if (strcmp(bug, "none") != 0) {
+    } else if (!ph_bytes_has_word(PH_BYTES("none silent-problems stuck-problems"), ph_bytes_str(bug))) {
         sim_refuse_plan("unknown bug: %s", bug);
     }
 }

@@ -80,6 +80,13 @@ void sim_release_holds(unsigned server, const char *name);
 /* Checks the settings of the user NAME, or with NULL those of the site. */
 void sim_audit_settings(unsigned server, const char *name);
 
+/* Checks that the step's server reports a problem of KIND, if the fault that begins now lasts long enough. It does not wait. */
+void sim_expect_problem(const struct sim_step *step, const char *kind, int64_t duration);
+/* Checks that held mail and unfinished commands are reported. */
+void sim_judge_reported(void);
+/* Checks that no warning has outlasted its cause. It may let a day pass. */
+void sim_judge_cleared(void);
+
 /* Waits until no step is running and no fault has an effect. */
 void sim_await_calm(void);
 /* Lets DURATION pass. Most of it is a leap, after which background work gets time to run. */

@@ -252,6 +252,7 @@ static int check_published(struct ph_operation *op, const char *name, struct ph_
         .server_count = op->admin->dns_server_count,
         .dnssec = PH_DNSSEC_OFF,
         .log = op->admin->log,
+        .is_temporary = true,
     };
     int result = ph_resolver_new(&options, &resolver, op->err);
     if (result == PH_OK) {
