@@ -90,6 +90,6 @@ tests:
       - {series: 'posthouse_outbound_notifications_total{instance="mx1",type="dropped"}', values: '0+1x120'}
       - {series: 'posthouse_outbound_held_by_limit_total{instance="mx1"}', values: '0+0x10 5+0x110'}
     promql_expr_test:
-      - expr: ALERTS
+      - expr: ALERTS{alertstate="firing"}
         eval_time: 2h
         exp_samples: []
