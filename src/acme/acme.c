@@ -67,6 +67,13 @@ int ph_acme_new(const struct ph_acme_options *options, struct ph_acme **out_acme
     return result;
 }
 
+void ph_acme_set_names(struct ph_acme *acme, const char *const *names)
+{
+    if (acme != NULL && atomic_exchange(&acme->options.names, names) != names) {
+        ph_acme_wake(acme);
+    }
+}
+
 void ph_acme_wake(struct ph_acme *acme)
 {
     if (acme != NULL) {

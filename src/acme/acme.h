@@ -32,9 +32,8 @@ struct ph_acme_options {
     const char *eab_hmac_key_file;
     const char *const *resolvers; /* as in dns/resolver.h */
     unsigned resolver_count;
-    const char *const
-        *names; /* the server's own host names; a problem with one of them degrades its health */
-    size_t name_count;
+    /* The server's own host names, followed by NULL. A problem with one of them degrades its health. */
+    const char *const *_Atomic names;
     const char *const
         *domains; /* patterns for the local domains whose set-up hosts get certificates once they resolve */
     size_t domain_count;
@@ -54,6 +53,8 @@ int ph_acme_new(const struct ph_acme_options *options, struct ph_acme **out_acme
                 struct ph_error *err) PH_MUST_USE;
 /* Cancels an order in flight. */
 void ph_acme_free(struct ph_acme **acme);
+/* Replaces the `names` of the options, and wakes the thread. ACME may be NULL. */
+void ph_acme_set_names(struct ph_acme *acme, const char *const *names);
 /* Makes the thread check the store now. ACME may be NULL. */
 void ph_acme_wake(struct ph_acme *acme);
 

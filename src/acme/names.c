@@ -57,8 +57,8 @@ int ph_acme_names(const struct ph_acme_options *options, json_t **out_names, str
 {
     struct collector collector = {options, json_object()};
     *out_names = collector.names;
-    for (size_t i = 0; i < options->name_count; i++) {
-        add_name(collector.names, "", options->names[i], true);
+    for (const char *const *name = options->names; *name != NULL; name++) {
+        add_name(collector.names, "", *name, true);
     }
     return options->domain_count == 0 ? PH_OK
                                       : ph_domain_list(options->accounts, add_domain, &collector, err);

@@ -190,7 +190,8 @@ static enum ph_step take_line(struct ph_conn *conn, struct ph_bytes input, size_
         return refuse(conn, "the request is not a JSON object with arguments");
     }
     json_int_t octets = json_integer_value(json_object_get(session->request, "octets"));
-    if (octets < 0 || (uint64_t)octets > context->request_bytes_max) {
+    session->content.size_max = context->request_bytes_max;
+    if (octets < 0 || (uint64_t)octets > session->content.size_max) {
         return refuse(conn, "the request content is too large");
     }
     session->octets_left = (uint64_t)octets;

@@ -28,7 +28,7 @@
 struct ph_admin_context {
     struct ph_admin *admin;
     const char *spool_directory;
-    uint64_t request_bytes_max; /* octets behind a line */
+    _Atomic uint64_t request_bytes_max; /* of the content after a line; a reload changes it */
 };
 
 /* A listener's context is a struct ph_admin_context. */

@@ -91,6 +91,7 @@ sources = files(
   'server/contexts.c',
   'server/http_services.c',
   'server/inbound.c',
+  'server/live.c',
   'server/milters.c',
   'server/notify.c',
   'server/outbound.c',

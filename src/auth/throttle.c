@@ -8,7 +8,7 @@
  *
  * A pair that is known is judged by its own failures alone, all others by the worse of address and user.
  *
- * Shared addresses (struct ph_throttle_sharing): a few users per address and window may fail repeatedly while only their
+ * Shared addresses (ph_throttle_share): a few users per address and window may fail repeatedly while only their
  * first failure counts against the address. Each of them adds failures_max guesses to the first bound below. A trusted
  * address has no counter.
  *
@@ -79,7 +79,8 @@ struct ph_throttle {
     struct ph_cache failures; /* of addresses and users */
     struct ph_cache pairs;
     struct ph_cache lockouts;
-    struct ph_throttle_sharing sharing;
+    unsigned failing_users_max;
+    const struct ph_networks *_Atomic trusted_networks; /* may be NULL */
 };
 
 static bool has_id(const void *item, const void *key)
@@ -144,9 +145,14 @@ void ph_throttle_free(struct ph_throttle **throttle)
     }
 }
 
-void ph_throttle_share(struct ph_throttle *throttle, const struct ph_throttle_sharing *sharing)
+void ph_throttle_share(struct ph_throttle *throttle, unsigned failing_users_max)
 {
-    throttle->sharing = *sharing;
+    throttle->failing_users_max = failing_users_max;
+}
+
+void ph_throttle_set_trusted(struct ph_throttle *throttle, const struct ph_networks *networks)
+{
+    throttle->trusted_networks = networks;
 }
 
 /* SipHash with its 128 bits: nobody sees an id, so it only has to be such that nobody can choose one. Each kind has a key of its own, or a
@@ -158,8 +164,7 @@ void ph_throttle_attempt(const struct ph_throttle *throttle, const struct ph_add
     uint8_t pair[2 * ID_BYTES];
     memcpy(network + 1, peer->ip, ph_address_is_ipv4(peer) ? 16 : 8);
     out_attempt->has_address = peer->family != PH_ADDRESS_UNIX;
-    out_attempt->is_trusted =
-        ph_networks_have(throttle->sharing.trusted_networks, throttle->sharing.trusted_network_count, peer);
+    out_attempt->is_trusted = ph_networks_include(throttle->trusted_networks, peer);
     out_attempt->peer = *peer;
     const struct ph_bytes name = ph_bytes_first(user, sizeof out_attempt->name - 1);
     for (size_t i = 0; i < name.len; i++) {
@@ -225,14 +230,14 @@ static void count_failure(struct ph_throttle *throttle, struct entry *entry, con
 /* Reports whether this failure is a repeated one of a user that the address does not answer for. */
 static bool is_exempt(struct ph_throttle *throttle, const struct ph_attempt *attempt, uint64_t now_ms)
 {
-    if (throttle->sharing.failing_users_max == 0) {
+    if (throttle->failing_users_max == 0) {
         return false;
     }
     struct entry *pair = counter(throttle, attempt->pair, now_ms);
     count_one(throttle, pair, now_ms);
     struct entry *address = find(&throttle->failures, attempt->address, now_ms);
     if (pair->count > 1 && !pair->is_exempt && address != NULL &&
-        address->exempt_users < throttle->sharing.failing_users_max) {
+        address->exempt_users < throttle->failing_users_max) {
         address->exempt_users++;
         pair->is_exempt = true;
     }

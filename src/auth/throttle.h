@@ -35,14 +35,10 @@ struct ph_auth;
 /* Returns the throttle of all logins. */
 struct ph_throttle *ph_auth_throttle(struct ph_auth *auth);
 
-/* Settings for addresses that many people share. */
-struct ph_throttle_sharing {
-    unsigned failing_users_max; /* per address: users whose repeated failures do not count against it */
-    const struct ph_network *trusted_networks; /* borrowed; no failure counts against these addresses */
-    size_t trusted_network_count;
-};
-/* Call it before the first login. */
-void ph_throttle_share(struct ph_throttle *throttle, const struct ph_throttle_sharing *sharing);
+/* Sets how many users per address may fail repeatedly without counting against it. Call it before the first login. */
+void ph_throttle_share(struct ph_throttle *throttle, unsigned failing_users_max);
+/* Counts no failure against the addresses in NETWORKS. They are borrowed while logins run, even if replaced. Any thread. */
+void ph_throttle_set_trusted(struct ph_throttle *throttle, const struct ph_networks *networks);
 
 enum { PH_LOCKOUT_USER_BYTES = 256 };
 

@@ -24,7 +24,7 @@ static const char SUFFIX[] = ".jsonl";
 
 struct ph_day_files {
     char *directory;
-    unsigned days;
+    _Atomic unsigned days;
     const struct ph_clock *clock;
     const struct ph_clock *expiry_clock;
     const struct ph_log *log;
@@ -174,6 +174,13 @@ int ph_day_files_new(const struct ph_day_files_options *options, struct ph_day_f
     }
     *out_files = files;
     return result;
+}
+
+void ph_day_files_set_days(struct ph_day_files *files, unsigned days)
+{
+    if (atomic_exchange(&files->days, days) > days) {
+        remove_old(files);
+    }
 }
 
 void ph_day_files_write(struct ph_day_files *files, struct ph_bytes text)

@@ -23,6 +23,8 @@ struct ph_day_files_options {
 
 int ph_day_files_new(const struct ph_day_files_options *options, struct ph_day_files **out_files,
                      struct ph_error *err) PH_MUST_USE;
+/* Changes the retention period, and removes the files that are older. */
+void ph_day_files_set_days(struct ph_day_files *files, unsigned days);
 /* TEXT is whole lines. */
 void ph_day_files_write(struct ph_day_files *files, struct ph_bytes text);
 /* What was written before is in the files when this returns. */

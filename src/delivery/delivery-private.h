@@ -57,7 +57,8 @@ struct ph_deliveries {
     atomic_uint_least64_t letters_until_us; /* no more are written from then on; 0: no end */
     struct ph_sending *sending;             /* NULL: sending is off */
     atomic_uint_least64_t hold_notices_us[PH_HOLD_NOTICE_SLOTS]; /* notice/held.c */
-    struct ph_quota_template quota_template;
+    struct ph_quota_template quota_template;                     /* under `lock` */
+    _Atomic uint64_t message_max_bytes;                          /* replaces that of `options` */
     struct ph_compiled_scripts *scripts;
     struct ph_statistics *statistics;
     struct ph_milters *_Atomic milters; /* filter/milters.h; replaced under `lock` */
@@ -92,6 +93,7 @@ struct ph_delivery {
     unsigned rules;          /* of enum ph_origin_rule */
     bool is_resumed;         /* it comes from the queue (resume.h) */
     bool is_dry_run;
+    uint64_t max_bytes; /* the size limit when it began */
     struct ph_verdict verdict;
     struct ph_bytes sender;
     bool is_sender_checked;

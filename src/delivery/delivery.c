@@ -38,6 +38,7 @@ int ph_deliveries_new(const struct ph_deliveries_options *options, struct ph_del
 {
     struct ph_deliveries *deliveries = ph_zalloc(sizeof *deliveries);
     deliveries->options = *options;
+    deliveries->message_max_bytes = options->message_max_bytes;
     int rc = pthread_mutex_init(&deliveries->lock, NULL);
     if (rc != 0) {
         free(deliveries);
@@ -107,10 +108,15 @@ static struct ph_delivery *take_idle(struct ph_deliveries *shared)
     return delivery;
 }
 
-/* An accepted message has grown when it comes back from the queue, or is wrapped for the journal. */
-static uint64_t grown_max_bytes(const struct ph_deliveries_options *options)
+void ph_deliveries_set_max_bytes(struct ph_deliveries *deliveries, uint64_t max_bytes)
 {
-    return (2 * options->message_max_bytes) + WRAPPING_BYTES;
+    deliveries->message_max_bytes = max_bytes;
+}
+
+/* An accepted message has grown when it comes back from the queue, or is wrapped for the journal. */
+static uint64_t grown_max_bytes(const struct ph_delivery *delivery)
+{
+    return (2 * delivery->max_bytes) + WRAPPING_BYTES;
 }
 
 static bool has_grown(const struct ph_delivery *delivery)
@@ -120,8 +126,7 @@ static bool has_grown(const struct ph_delivery *delivery)
 
 uint64_t ph_delivery_max_bytes(const struct ph_delivery *delivery)
 {
-    const struct ph_deliveries_options *options = &delivery->shared->options;
-    return has_grown(delivery) ? grown_max_bytes(options) : options->message_max_bytes;
+    return has_grown(delivery) ? grown_max_bytes(delivery) : delivery->max_bytes;
 }
 
 struct ph_delivery *ph_delivery_new(struct ph_deliveries *deliveries, const struct ph_origin *origin,
@@ -136,9 +141,10 @@ struct ph_delivery *ph_delivery_new(struct ph_deliveries *deliveries, const stru
         ph_arena_init(&delivery->arena, 0);
         ph_summary_init(&delivery->summary);
         ph_arena_init(&delivery->lookup, 0);
-        ph_spool_init(&delivery->spool, options->spool_directory, options->memory_max_bytes,
-                      grown_max_bytes(options));
+        ph_spool_init(&delivery->spool, options->spool_directory, options->memory_max_bytes, 0);
     }
+    delivery->max_bytes = deliveries->message_max_bytes;
+    delivery->spool.size_max = grown_max_bytes(delivery);
     struct ph_arena *arena = &delivery->arena;
     delivery->origin = (struct ph_origin){
         .entry = origin->entry,
@@ -399,7 +405,7 @@ int ph_delivery_write(struct ph_delivery *delivery, struct ph_bytes bytes, struc
     }
     if (bytes.len > ph_delivery_max_bytes(delivery) - delivery->spool.size) {
         ph_fail(&delivery->error, PH_ELIMIT, "the message is larger than %llu bytes",
-                (unsigned long long)options->message_max_bytes);
+                (unsigned long long)delivery->max_bytes);
         return give_up(delivery, PH_ELIMIT, err);
     }
     int rc =

@@ -77,6 +77,8 @@ struct ph_deliveries_options {
 int ph_deliveries_new(const struct ph_deliveries_options *options, struct ph_deliveries **out_deliveries,
                       struct ph_error *err) PH_MUST_USE;
 void ph_deliveries_free(struct ph_deliveries **deliveries);
+/* Changes the size limit for the deliveries that begin from now on. Any thread. */
+void ph_deliveries_set_max_bytes(struct ph_deliveries *deliveries, uint64_t max_bytes);
 
 /* What the Received field says; all borrowed until ph_delivery_submit returns. */
 struct ph_trace {

@@ -25,7 +25,7 @@ struct ph_imap_context {
     const char *refusal;
     const char
         *jmap_url; /* where clients reach the same mail by JMAP, without a path (RFC 9698); NULL: nowhere */
-    uint64_t append_max_bytes; /* of one message; announced as APPENDLIMIT */
+    _Atomic uint64_t append_max_bytes; /* of one message; announced as APPENDLIMIT; a reload changes it */
     struct ph_metadata_rules metadata;
     const char *spool_dir; /* for messages being appended */
     unsigned errors_max;   /* refused commands, failed logins among them, until the session ends */

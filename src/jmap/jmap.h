@@ -50,10 +50,10 @@ struct ph_jmap {
     char *const *websocket_origins; /* allowed in addition to the server's own */
     size_t websocket_origin_count;
     unsigned upload_status;
-    uint32_t epoch; /* of the store: store/account/secret.h */
-    uint64_t message_max_bytes;
-    unsigned recipients_max;        /* of one message */
-    _Atomic unsigned redirects_max; /* of one run of a Sieve script; a reload changes it */
+    uint32_t epoch;                     /* of the store: store/account/secret.h */
+    _Atomic uint64_t message_max_bytes; /* a reload changes it */
+    unsigned recipients_max;            /* of one message */
+    _Atomic unsigned redirects_max;     /* of one run of a Sieve script; a reload changes it */
     char subaddress_separator;
 };
 

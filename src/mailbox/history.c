@@ -42,10 +42,19 @@ void ph_history_free(struct ph_history **history)
     }
 }
 
+void ph_history_use(struct ph_mailboxes *mailboxes, struct ph_history *history, unsigned days)
+{
+    if (days > 0) {
+        ph_day_files_set_days(history->files, days);
+    }
+    mailboxes->history = days > 0 ? history : NULL;
+}
+
 void ph_history_flush(struct ph_mailboxes *mailboxes)
 {
-    if (mailboxes->history != NULL) {
-        ph_day_files_flush(mailboxes->history->files);
+    const struct ph_history *history = mailboxes->history;
+    if (history != NULL) {
+        ph_day_files_flush(history->files);
     }
 }
 

@@ -21,6 +21,8 @@ int ph_history_new(const char *directory, unsigned days, const struct ph_clock *
                    const struct ph_clock *expiry_clock, const struct ph_log *log,
                    struct ph_history **out_history, struct ph_error *err) PH_MUST_USE;
 void ph_history_free(struct ph_history **history);
+/* Records in HISTORY from now on, and removes its files that are older than DAYS. With 0 it stops recording, and removes nothing. */
+void ph_history_use(struct ph_mailboxes *mailboxes, struct ph_history *history, unsigned days);
 
 /* Messages whose ids stand STRIDE octets apart. */
 struct ph_history_ids {

@@ -64,7 +64,7 @@ struct ph_mailboxes {
     struct ph_vacations *vacations;
     struct ph_scripts *scripts;
     struct ph_text_index *texts;                   /* NULL: there is none */
-    struct ph_history *history;                    /* the same */
+    struct ph_history *_Atomic history;            /* the same */
     struct ph_defaults *defaults;                  /* NULL: there are no default mailboxes */
     struct ph_transfer_observer *_Atomic observer; /* may be NULL */
     struct ph_account_states *account_states;      /* may be NULL */
@@ -74,7 +74,7 @@ struct ph_mailboxes {
     struct ph_node node;
     unsigned news_interval_ms;
     bool shares_with_anyone;
-    bool has_vault;
+    _Atomic bool has_vault;
     struct ph_removals removals;
     atomic_uint last_uid_validity;
     unsigned vault_quota_percent;

@@ -24,6 +24,11 @@ struct ph_network {
     uint8_t prefix_bits; /* 0 to 128, of the mapped form */
 };
 
+struct ph_networks {
+    struct ph_network *list;
+    size_t count;
+};
+
 void ph_address_from_sockaddr(const struct sockaddr *addr, struct ph_address *out_address);
 bool ph_address_is_ipv4(const struct ph_address *address);
 /* This machine: 127.0.0.0/8, ::1 or a unix socket. */
@@ -46,5 +51,11 @@ void ph_address_format_literal(const struct ph_address *address, char *out);
 int ph_network_parse(const char *text, struct ph_network *out_network, struct ph_error *err) PH_MUST_USE;
 bool ph_network_has(const struct ph_network *network, const struct ph_address *address);
 bool ph_networks_have(const struct ph_network *networks, size_t count, const struct ph_address *address);
+
+/* NETWORKS may be NULL. */
+static inline bool ph_networks_include(const struct ph_networks *networks, const struct ph_address *address)
+{
+    return networks != NULL && ph_networks_have(networks->list, networks->count, address);
+}
 
 #endif

@@ -166,6 +166,7 @@ static inline ph_metrics_slot *ph_conn_slots(const struct ph_conn *conn)
 
 struct ph_pool {
     struct ph_pool_options options;
+    const struct ph_networks *_Atomic trusted_networks; /* may be NULL */
     struct ph_metrics *metrics;
     struct ph_scheduler *scheduler;
     int wake_fd; /* eventfd: wakes the housekeeper */

@@ -27,11 +27,9 @@ struct ph_pool_options {
     unsigned workers;     /* runnable at a time; 0: twice the processors */
     unsigned threads_max; /* with those that wait in the store; 0: 64 */
     unsigned connections_max;
-    unsigned connections_per_address_max;      /* 0: no limit; unix sockets are not counted */
-    unsigned unauthenticated_per_address_max;  /* the same, for those that have not logged in */
-    unsigned connections_per_user_max;         /* 0: no limit */
-    const struct ph_network *trusted_networks; /* exempt from the limits per address; borrowed */
-    size_t trusted_network_count;
+    unsigned connections_per_address_max;     /* 0: no limit; unix sockets are not counted */
+    unsigned unauthenticated_per_address_max; /* the same, for those that have not logged in */
+    unsigned connections_per_user_max;        /* 0: no limit */
     unsigned clients_max; /* outgoing connections (net/client.h); 0: derived from the descriptor limit */
     unsigned tls_handshake_ms;
     unsigned stop_grace_ms; /* how long sessions may take to finish what they are at when the pool stops */
@@ -72,6 +70,8 @@ void ph_pool_set_tls(struct ph_pool *pool, struct ph_tls_context *tls);
 /* A reference of the caller's to what new handshakes use; NULL: there is no certificate. */
 struct ph_tls_context *ph_pool_tls(struct ph_pool *pool);
 
+/* Exempts NETWORKS from the limits per address. They are borrowed until ph_pool_free, even if replaced. Any thread. */
+void ph_pool_set_trusted(struct ph_pool *pool, const struct ph_networks *networks);
 /* Reports whether PEER is in the trusted networks. Any thread. */
 bool ph_pool_trusts(const struct ph_pool *pool, const struct ph_address *peer);
 

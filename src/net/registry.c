@@ -51,9 +51,14 @@ static bool has_address(const void *item, const void *key)
     return memcmp(entry->key, key, sizeof entry->key) == 0;
 }
 
+void ph_pool_set_trusted(struct ph_pool *pool, const struct ph_networks *networks)
+{
+    pool->trusted_networks = networks;
+}
+
 bool ph_pool_trusts(const struct ph_pool *pool, const struct ph_address *peer)
 {
-    return ph_networks_have(pool->options.trusted_networks, pool->options.trusted_network_count, peer);
+    return ph_networks_include(pool->trusted_networks, peer);
 }
 
 struct ph_owners ph_pool_owners_of(const struct ph_pool *pool, const struct ph_address *peer,

@@ -43,8 +43,7 @@ enum ph_entry ph_smtp_entry_of(struct ph_conn *conn, const struct ph_smtp_sessio
         return PH_ENTRY_LMTP;
     }
     const bool is_trusted =
-        session->protocol == PH_SMTP_SMTP &&
-        ph_networks_have(context->relay_networks, context->relay_network_count, ph_conn_peer(conn));
+        session->protocol == PH_SMTP_SMTP && ph_networks_include(context->relay_networks, ph_conn_peer(conn));
     return is_trusted ? PH_ENTRY_NETWORK : PH_ENTRY_SMTP;
 }
 

@@ -34,10 +34,10 @@ struct ph_smtp_context {
     struct ph_accounts *accounts;
     struct ph_auth *auth; /* for submission; the others do without */
     const char *hostname;
-    uint64_t message_max_bytes; /* announced as SIZE */
-    unsigned recipients_max;    /* of one message; RFC 5321 section 4.5.3.1.8 asks for 100 at least */
-    unsigned errors_max;        /* refused commands since the last message stored; then 421 */
-    unsigned unknown_max;       /* unknown commands of a session; then 421 */
+    _Atomic uint64_t message_max_bytes; /* announced as SIZE; a reload changes it */
+    unsigned recipients_max;            /* of one message; RFC 5321 section 4.5.3.1.8 asks for 100 at least */
+    unsigned errors_max;                /* refused commands since the last message stored; then 421 */
+    unsigned unknown_max;               /* unknown commands of a session; then 421 */
     unsigned useless_max; /* commands since the last message stored that lead nowhere; then they are errors */
     /* For a command, from its first octet on; RFC 5321 section 4.5.3.2.7 wants 5 minutes. */
     unsigned command_timeout_ms;
@@ -47,10 +47,9 @@ struct ph_smtp_context {
     /* Submission without TLS is for these alone. */
     const struct ph_network *plaintext_networks;
     size_t plaintext_network_count;
-    const struct ph_network *relay_networks;
-    size_t relay_network_count;
-    const struct ph_smtp_filter *sender_auth; /* runs before the milters; may be NULL */
-    const struct ph_smtp_local *local;        /* of the sendmail socket (smtp/local.h); otherwise NULL */
+    const struct ph_networks *_Atomic relay_networks; /* may be NULL; a reload changes it */
+    const struct ph_smtp_filter *sender_auth;         /* runs before the milters; may be NULL */
+    const struct ph_smtp_local *local; /* of the sendmail socket (smtp/local.h); otherwise NULL */
     enum ph_smtp_bare_newline bare_newline;
     bool may_talk_early; /* false: input behind a command that must end a pipelined group ends the session */
     bool refuses_full_for_good; /* a full mailbox: 552 5.2.2, not 452 4.2.2 */

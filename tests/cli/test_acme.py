@@ -91,6 +91,17 @@ def test_a_name_that_fails_blocks_no_other_and_backs_off(ca):
         assert (after - before).total_seconds() >= 900  # acme.retry_seconds, doubled
 
 
+@pytest.mark.peer
+def test_a_reload_orders_a_new_name(ca):
+    with server_for(ca, "jmap", names=(HOST, "imap.example.org"), check_seconds=3600) as server:
+        wait_for(server, "certificate-issued")
+        server.config["acme"]["names"] = ["imap.example.org"]
+        server.write_config()
+        assert json.loads(server.cli("--json", "reload").stdout)["needs_restart"] == []
+        wait_for(server, "certificate-issued", 2)
+        assert until(lambda: ca.served(server.address("jmap", "implicit"), "imap.example.org"))
+
+
 def states(server):
     return {name: row["state"] for name, row in certificates(server).items()}
 

@@ -148,6 +148,22 @@ def test_a_trusted_address_is_not_locked_out_but_its_users_are():
         assert is_let_in(server, USER)
 
 
+def test_a_reload_changes_the_trusted_networks():
+    with office({"failures": 3}, limits={"unauthenticated_per_address": 1}) as server:
+
+        def trust(*networks):
+            server.config["auth"]["trusted_networks"] = list(networks)
+            server.write_config()
+            assert server.json("reload")["needs_restart"] == []
+
+        assert [connect(server, "imap")[1].startswith("* OK") for _ in range(2)] == [True, False]
+        trust("127.0.0.1")
+        assert not any(is_let_in(server, f"user{number}@example.org", "guess") for number in range(5))
+        assert is_let_in(server, BOB) and server.json("lockout", "list") == []
+        trust()
+        assert not connect(server, "imap")[1].startswith("* OK")
+
+
 def test_a_failed_login_names_its_reason():
     with office() as server:
         for protocol in PROTOCOLS:

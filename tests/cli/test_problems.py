@@ -75,9 +75,9 @@ def test_a_failed_backup_is_found_unasked_and_keeps_its_beginning(server: Any) -
 
 
 def test_a_key_that_needs_a_restart_is_a_notice_until_then(server: Any) -> None:
-    server.config["vault"] = {"days": 3}
+    server.config["audit"] = {"days": 3}
     server.write_config()
     server.cli("reload")
-    assert problems(server)["needs-restart"]["text"].endswith("vault.days") and plugin(server)[0] == 0
+    assert problems(server)["needs-restart"]["text"].endswith("audit.days") and plugin(server)[0] == 0
     server.restart()
     assert problems(server) == {}

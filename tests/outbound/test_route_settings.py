@@ -66,8 +66,9 @@ def test_a_refused_reload_keeps_the_routes(make_sender, make_peer, tmp_path):
     server.config["tls"]["certificates"] = [certificate | {"key": str(server.directory / "no.key")}]
     assert "no.key" in reload(server, routes=[])
     server.config["tls"]["certificates"] = [certificate]
-    assert reload(server, mode="direct") is None
-    assert [event["key"] for event in server.events("needs-restart")] == ["outbound.mode"]
+    for mode in ("direct", "off"):
+        reason = reload(server, mode=mode)
+        assert reason.startswith("outbound.mode: ") and reason.endswith("restart the server")
     send_to_each(server, ["one"])
     assert (len(first.messages), second.clients) == (1, [])
 

@@ -253,6 +253,26 @@ def test_a_blocklist_with_wrong_test_entries_is_reported_and_ignored(make_mx):
     assert send(server, LISTED) == f"550 5.7.1 Client address {LISTED} is on a blocklist"  # a private list without the test entry
 
 
+@pytest.mark.asan
+def test_a_reload_changes_the_blocklists(make_mx):
+    server = make_mx(spf=True)
+
+    def use(*lists):
+        server.config["sender_auth"]["blocklists"] = list(lists)
+        server.write_config()
+        assert b"blocklists" not in server.cli("reload").stdout
+
+    assert send(server, LISTED).startswith("250 ")
+    use("bl.example")
+    assert send(server, LISTED).startswith("550 5.7.1 Client address")
+    with connection(server, source=BAD) as earlier:  # it has the answer of one list when there are three
+        assert (earlier.mail("a@example.net")[0], earlier.rcpt(USER)[0]) == (250, 250)
+        use("one.example", "two.example", "bl.example")
+        assert earlier.data(letter())[0] == 250
+    use()
+    assert send(server, LISTED).startswith("250 ")
+
+
 def test_junk_actions(make_mx):
     server = make_mx(dmarc=True, spf_none="junk", blocklists=["bl.example"], blocklist_action="junk")
     for source, sender, mailbox in [(GOOD, "a@example.com", "INBOX"), (BAD, "a@example.com", "Junk"), (BAD, "a@soft.example", "Junk"),

@@ -40,7 +40,7 @@ struct ph_queue;
 struct ph_signer;
 struct ph_tasks;
 
-/* The layers that operations work on; all borrowed. */
+/* The layers that operations work on; all borrowed. A reload changes the atomic members. */
 struct ph_admin {
     struct ph_db *db;
     const struct ph_master_key *master_key; /* that opened the store; NULL: it is not encrypted */
@@ -62,14 +62,14 @@ struct ph_admin {
     const char *data_dir;
     const char *version;
     uint64_t started_us; /* real time */
-    uint64_t message_max_bytes;
+    _Atomic uint64_t message_max_bytes;
     const char *postmaster; /* smtp.postmaster; may be NULL or empty */
     unsigned password_min_length;
     unsigned compatibility_level;
     bool adds_unclaimed_users; /* cluster.add_users_unclaimed */
     char subaddress_separator;
-    unsigned vault_days;                         /* 0: no vault is kept */
-    unsigned history_days;                       /* 0: no message history is kept */
+    _Atomic unsigned vault_days;                 /* 0: no vault is kept */
+    _Atomic unsigned history_days;               /* 0: no message history is kept */
     unsigned scrub_days;                         /* how often everything is looked at; 0: never */
     const struct ph_peers *peers;                /* the other servers of the store; NULL: none are known */
     struct ph_health *health;                    /* NULL: no server */
@@ -95,7 +95,7 @@ struct ph_admin {
     unsigned mirror_lag_seconds;
     bool is_mirror;       /* the store is a mirror's copy; operations that change it are refused */
     bool is_handing_over; /* this is `mirror handover`, which refuses them too */
-    const struct ph_config *config;
+    const struct ph_config *_Atomic config;
     json_t *(*collect_site)(const struct ph_config *config); /* app/storage/site_files.h; may be NULL */
     /* Reloads the configuration, and appends the changed keys that need a restart to RESTART_KEYS. NULL: no server. */
     int (*reload)(void *server, json_t *restart_keys, struct ph_error *err);

@@ -46,7 +46,7 @@ static int answer_site(struct ph_server *server, struct ph_buf *out, struct ph_e
     if (pthread_mutex_trylock(&server->reload_lock) != 0) {
         return ph_fail(err, PH_EBUSY, "the primary is reloading its configuration");
     }
-    const struct ph_config *config = server->adopted != NULL ? server->adopted : server->config;
+    const struct ph_config *config = server->live->loaded != NULL ? server->live->loaded : server->config;
     config = server->reloaded != NULL ? server->reloaded : config;
     json_t *site = ph_mirror_site_collect(config, server->standby.remembered_files);
     pthread_mutex_unlock(&server->reload_lock);

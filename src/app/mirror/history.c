@@ -117,7 +117,11 @@ static int visit(const struct ph_admin *admin, struct ph_mirror_link *link, stru
     char oldest[PH_DAY_FILE_NAME_MAX];
     char path[PATH_MAX];
     struct ph_flat_rows files = {0};
-    ph_day_file_name(admin->clock, admin->history_days - 1, oldest);
+    const unsigned days = admin->history_days;
+    if (days == 0) { /* a reload has just turned the history off */
+        return PH_OK;
+    }
+    ph_day_file_name(admin->clock, days - 1, oldest);
     int result = ph_flat_rows_index(&files, list, PH_MIRROR_HISTORY_TYPES, 1, err);
     for (size_t i = 0; result == PH_OK && i < files.list.count; i++) {
         const struct ph_flat_row file = ph_flat_rows_at(&files, i);

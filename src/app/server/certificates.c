@@ -186,13 +186,6 @@ int ph_server_certificates_start(struct ph_server *server, struct ph_error *err)
     if (!ph_config_has_acme(root)) {
         return PH_OK;
     }
-    const size_t name_count = root->acme.names_count + 2U;
-    all->names = (const char **)ph_realloc((void *)all->names, name_count * sizeof(const char *));
-    all->names[0] = root->hostname;
-    all->names[1] = ph_config_client_host(root);
-    for (unsigned i = 0; i < root->acme.names_count; i++) {
-        all->names[i + 2] = root->acme.names[i];
-    }
     struct ph_acme_options options = {
         .db = server->layers.db,
         .accounts = server->layers.accounts,
@@ -205,8 +198,7 @@ int ph_server_certificates_start(struct ph_server *server, struct ph_error *err)
         .eab_hmac_key_file = root->acme.eab_hmac_key_file,
         .resolvers = (const char *const *)root->dns.resolvers,
         .resolver_count = root->dns.resolvers_count,
-        .names = all->names,
-        .name_count = name_count,
+        .names = server->live->acme_names,
         .domains = (const char *const *)root->acme.domains,
         .domain_count = root->acme.domains_count,
         .check_seconds = root->acme.check_seconds,
@@ -226,6 +218,5 @@ void ph_server_certificates_fini(struct ph_server_certificates *certificates)
     json_decref(certificates->files);
     json_decref(certificates->issued);
     json_decref(certificates->temporary);
-    free((void *)certificates->names);
     pthread_mutex_destroy(&certificates->lock);
 }

@@ -20,7 +20,6 @@ struct ph_server_certificates {
     json_t *issued;
     json_t *temporary;
     bool only_tls13;
-    const char **names;
     const char *challenges[2];
     struct ph_acme *acme;
 };

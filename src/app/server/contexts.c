@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What the protocols of a server get: of its configuration, and of its layers.
+ * What the protocols of a server get: of its configuration, and of its layers. ph_live_apply adds what a reload can change.
  */
 #include "app/server/server.h"
 #include "app/storage/schema.h"
+#include "auth/throttle.h"
 #include "base/mem.h"
 
-/* The texts are checked: they parse. */
-static int parse_networks(char *const *texts, unsigned count, struct ph_networks *out_networks,
-                          struct ph_error *err)
+int ph_server_parse_networks(char *const *texts, unsigned count, struct ph_networks *out_networks,
+                             struct ph_error *err)
 {
     out_networks->list = ph_zalloc((count + 1U) * sizeof out_networks->list[0]);
     for (unsigned i = 0; i < count; i++) {
@@ -44,19 +44,14 @@ static const char *jmap_url(const struct ph_config_root *root)
 int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err)
 {
     const struct ph_config_root *root = server->config->root;
-    int result = parse_networks(root->auth.plaintext_networks, root->auth.plaintext_networks_count,
-                                &server->plaintext_networks, err);
+    int result = ph_server_parse_networks(root->auth.plaintext_networks, root->auth.plaintext_networks_count,
+                                          &server->plaintext_networks, err);
     if (result == PH_OK) {
-        result = parse_networks(root->auth.trusted_networks, root->auth.trusted_networks_count,
-                                &server->trusted_networks, err);
+        result = ph_server_parse_networks(root->proxy_protocol.networks, root->proxy_protocol.networks_count,
+                                          &server->proxy_networks, err);
     }
     if (result == PH_OK) {
-        result = parse_networks(root->proxy_protocol.networks, root->proxy_protocol.networks_count,
-                                &server->proxy_networks, err);
-    }
-    if (result == PH_OK) {
-        result = parse_networks(root->outbound.relay_networks, root->outbound.relay_networks_count,
-                                &server->relay_networks, err);
+        result = ph_live_new(server->config, NULL, &server->live, err);
     }
     if (result != PH_OK) {
         return result;
@@ -70,6 +65,7 @@ int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err)
 void ph_server_fill_contexts(struct ph_server *server)
 {
     const struct ph_config_root *root = server->config->root;
+    ph_throttle_share(ph_auth_throttle(server->layers.auth), root->auth.failing_users_per_address);
     server->pop3 = (struct ph_pop3_context){
         .mailboxes = server->layers.mailboxes,
         .auth = server->layers.auth,
@@ -92,7 +88,6 @@ void ph_server_fill_contexts(struct ph_server *server)
         .plaintext_networks = server->plaintext_networks.list,
         .plaintext_network_count = server->plaintext_networks.count,
         .jmap_url = jmap_url(root),
-        .append_max_bytes = root->limits.message_bytes,
         .metadata = {.entries_max = root->imap.metadata_entries,
                      .value_max_bytes = (unsigned)root->imap.metadata_value_bytes,
                      .server_comment = root->imap.server_comment,
@@ -108,7 +103,6 @@ void ph_server_fill_contexts(struct ph_server *server)
         .auth = server->layers.auth,
         .plaintext_networks = server->plaintext_networks.list,
         .plaintext_network_count = server->plaintext_networks.count,
-        .max_redirects = root->sieve.max_redirects,
         .errors_max = root->limits.errors,
         .timeout_ms = root->managesieve.idle_seconds * 1000U,
         .login_timeout_ms = root->managesieve.login_seconds * 1000U,
@@ -119,7 +113,6 @@ void ph_server_fill_contexts(struct ph_server *server)
         .accounts = server->layers.accounts,
         .auth = server->layers.auth,
         .hostname = root->hostname,
-        .message_max_bytes = root->limits.message_bytes,
         .recipients_max = root->limits.recipients,
         .errors_max = root->limits.errors,
         .unknown_max = root->smtp.unknown_commands,
@@ -129,8 +122,6 @@ void ph_server_fill_contexts(struct ph_server *server)
         .message_timeout_ms = root->smtp.message_seconds * 1000U,
         .plaintext_networks = server->plaintext_networks.list,
         .plaintext_network_count = server->plaintext_networks.count,
-        .relay_networks = server->relay_networks.list,
-        .relay_network_count = server->relay_networks.count,
         .sender_auth = server->inbound.filter,
         .bare_newline = root->smtp.bare_newline == PH_CONFIG_BARE_NEWLINE_ACCEPT
                             ? PH_SMTP_BARE_NEWLINE_ACCEPT
@@ -151,7 +142,6 @@ void ph_server_fill_contexts(struct ph_server *server)
     server->admin_context = (struct ph_admin_context){
         .admin = &server->admin,
         .spool_directory = server->layers.spool_directory,
-        .request_bytes_max = root->limits.message_bytes + (UINT64_C(1) << 20),
     };
     server->http.api = (struct ph_api){
         .admin = &server->admin,
@@ -178,8 +168,6 @@ void ph_server_fill_contexts(struct ph_server *server)
         .websocket_origins = root->jmap.websocket_origins,
         .websocket_origin_count = root->jmap.websocket_origins_count,
         .upload_status = root->jmap.upload_status,
-        .redirects_max = root->sieve.max_redirects,
-        .message_max_bytes = root->limits.message_bytes,
         .recipients_max = root->limits.recipients,
         .subaddress_separator = root->smtp.subaddress_separator[0],
     };

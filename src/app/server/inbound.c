@@ -72,8 +72,6 @@ int ph_server_inbound_open(struct ph_server_inbound *inbound, const struct ph_co
     auth->checks_dmarc = settings->dmarc;
     auth->hostname = root->hostname;
     auth->authserv_id = ph_config_authserv_id(root);
-    auth->blocklists = (const char *const *)settings->blocklists;
-    auth->blocklist_count = settings->blocklists_count;
     auth->trusted_networks = inbound->trusted_networks;
     auth->trusted_network_count = settings->trusted_networks_count;
     auth->header_max_bytes = (size_t)root->limits.header_bytes;

@@ -15,7 +15,7 @@ struct ph_server_inbound {
     struct ph_network *trusted_networks;
 };
 
-/* Call ph_server_inbound_close after a failure too. */
+/* Leaves the blocklists to ph_live_apply. Call ph_server_inbound_close after a failure too. */
 int ph_server_inbound_open(struct ph_server_inbound *inbound, const struct ph_config *config,
                            const struct ph_log *log, struct ph_error *err) PH_MUST_USE;
 /* Ends pending lookups, so that no session stays parked. Call it before the pool ends its connections. */

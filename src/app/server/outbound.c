@@ -30,8 +30,6 @@ static int open_clients(struct ph_server_outbound *outbound, const struct ph_lay
         .spool_directory = layers->spool_directory,
         .hostname = root->hostname,
         .ca_file = config->ca_file,
-        .source_ipv4 = config->source_ipv4,
-        .source_ipv6 = config->source_ipv6,
         .timeouts = {.connect_ms = config->connect_seconds * 1000U,
                      .command_ms = config->command_seconds * 1000U,
                      .content_ms = config->content_seconds * 1000U,
@@ -138,7 +136,6 @@ static int open_routes(struct ph_server_outbound *outbound, const struct ph_conf
 {
     const struct ph_config_root *root = config->root;
     const int result = ph_app_routes_new(config, &outbound->routes, err);
-    outbound->mode = root->outbound.mode;
     outbound->allows_direct =
         result == PH_OK && (ph_route_table_has_direct(outbound->routes) ||
                             (root->dns.dnssec == PH_CONFIG_DNSSEC_OFF && !root->outbound.mta_sts));
@@ -221,7 +218,14 @@ int ph_server_outbound_prepare(const struct ph_server_outbound *outbound, const 
                                struct ph_route_table **out_routes, struct ph_error *err)
 {
     *out_routes = NULL;
-    if (outbound->routes == NULL || config->root->outbound.mode != outbound->mode) {
+    const bool was_off = outbound->routes == NULL;
+    if (was_off != (config->root->outbound.mode == PH_CONFIG_OUTBOUND_OFF)) {
+        return ph_fail(err, PH_EDENIED,
+                       "outbound.mode: sending is turned %s only at startup, together with the queue and the "
+                       "sandbox; restart the server",
+                       was_off ? "on" : "off");
+    }
+    if (was_off) {
         return PH_OK;
     }
     const int result = ph_app_routes_new(config, out_routes, err);
@@ -234,10 +238,12 @@ int ph_server_outbound_prepare(const struct ph_server_outbound *outbound, const 
     }
     if (result == PH_OK && !outbound->allows_direct && ph_route_table_has_direct(*out_routes)) {
         ph_route_table_free(out_routes);
-        return ph_fail(
-            err, PH_EINVALID,
-            "outbound.routes: `relay_host: direct` needs DNSSEC and MTA-STS, which were not started "
-            "because all mail went to relays; restart the server");
+        return ph_fail(err, PH_EINVALID,
+                       "%s needs DNSSEC and MTA-STS, which were not started "
+                       "because all mail went to relays; restart the server",
+                       config->root->outbound.mode == PH_CONFIG_OUTBOUND_DIRECT
+                           ? "outbound.mode: direct"
+                           : "outbound.routes: `relay_host: direct`");
     }
     return result;
 }

@@ -20,6 +20,7 @@ struct prepared {
     struct ph_admin_sieve *sieve;
     struct ph_route_table *routes;
     struct ph_milter_settings milters;
+    struct ph_live *live; /* NULL: no LIVE key has changed */
 };
 
 struct comparison {
@@ -73,6 +74,9 @@ static int prepare(struct ph_server *server, const struct ph_config *config, str
         result = ph_sandbox_check_reload(server->config, server->landlock_version, config, err);
     }
     if (result == PH_OK) {
+        result = ph_live_prepare(server, config->root, err);
+    }
+    if (result == PH_OK) {
         result = prepare_tls(server, config, prepared, err);
     }
     if (result == PH_OK) {
@@ -109,8 +113,6 @@ static void apply_settings(struct ph_server *server, const struct ph_config *con
     ph_deliveries_set_sieve(server->layers.deliveries, &prepared->sieve);
     ph_deliveries_set_limits(server->layers.deliveries, root->outbound.user_limit_per_hour,
                              root->outbound.user_limit_per_day);
-    atomic_store(&server->managesieve.max_redirects, root->sieve.max_redirects);
-    atomic_store(&server->http.jmap.redirects_max, root->sieve.max_redirects);
     struct ph_log log;
     ph_layers_log(config, &log);
     ph_log_set_level(&server->log, log.level);
@@ -118,28 +120,53 @@ static void apply_settings(struct ph_server *server, const struct ph_config *con
     atomic_store(&server->next_profile, root->cassandra.profile);
 }
 
-static int take_over(struct ph_server *server, const struct ph_config *config, struct ph_error *err)
+static void note_live_change(const struct ph_config_setting *setting, void *ctx)
+{
+    *(bool *)ctx |= setting->is_live;
+}
+
+static int prepare_live(const struct ph_server *server, const struct ph_config *config,
+                        struct prepared *prepared, struct ph_error *err)
+{
+    const struct ph_config *previous = server->live->loaded != NULL ? server->live->loaded : server->config;
+    bool has_changed = false;
+    ph_config_compare(previous, config, note_live_change, &has_changed);
+    return has_changed ? ph_live_new(server->config, config, &prepared->live, err) : PH_OK;
+}
+
+/* After a success, the server owns CONFIG. */
+static int take_over(struct ph_server *server, struct ph_config *config, struct ph_error *err)
 {
     if (server->layers.db == NULL) {
         return ph_fail(err, PH_EUNAVAILABLE, "the server is stopping during a change of the profile");
     }
-    /* A mirror applies only the certificates of its admin listeners. */
+    /* A mirror applies only the certificates of its admin listeners, and the values of app/server/live.h. */
     const bool is_standby = server->standby.mode != PH_MODE_SERVE;
-    if (is_standby && server->http.certificates == NULL) {
-        return PH_OK;
-    }
+    const bool has_tls = !is_standby || server->http.certificates != NULL;
     struct prepared prepared = {0};
-    int result =
-        is_standby ? prepare_tls(server, config, &prepared, err) : prepare(server, config, &prepared, err);
-    if (result == PH_OK) {
+    int result = prepare_live(server, config, &prepared, err);
+    if (result == PH_OK && has_tls) {
+        result = is_standby ? prepare_tls(server, config, &prepared, err)
+                            : prepare(server, config, &prepared, err);
+    }
+    if (result == PH_OK && has_tls) {
         result = apply_certificates(server, config, prepared.tls, err);
     }
-    if (result == PH_OK) {
+    if (result == PH_OK && has_tls) {
         ph_client_cas_replace(&server->client_cas, &prepared.client_cas);
+    }
+    if (result == PH_OK) {
+        ph_config_free(&server->reloaded);
+        server->reloaded = prepared.live == NULL ? config : NULL;
+    }
+    if (result == PH_OK && prepared.live != NULL) {
+        ph_live_push(&server->live, &prepared.live, config);
+        ph_live_apply(server);
     }
     if (result == PH_OK && !is_standby) {
         apply_settings(server, config, &prepared);
     }
+    ph_live_free(&prepared.live);
     ph_milter_settings_fini(&prepared.milters);
     ph_route_table_free(&prepared.routes);
     ph_admin_sieve_unref(&prepared.sieve);
@@ -150,15 +177,9 @@ static int take_over(struct ph_server *server, const struct ph_config *config, s
 
 void ph_server_adopt_reloaded(struct ph_server *server)
 {
-    if (server->reloaded == NULL) {
-        return;
-    }
     const enum ph_config_cassandra_profile profile = server->root.cassandra.profile;
-    ph_config_copy_live(&server->root, server->reloaded->root);
+    ph_config_copy_live(&server->root, &server->live->root);
     server->root.cassandra.profile = profile;
-    ph_config_free(&server->adopted);
-    server->adopted = server->reloaded;
-    server->reloaded = NULL;
 }
 
 int ph_server_reload(struct ph_server *server, json_t *restart_keys, struct ph_error *err)
@@ -184,8 +205,6 @@ int ph_server_reload(struct ph_server *server, json_t *restart_keys, struct ph_e
         ph_problem_clear(&server->log, PH_PROBLEM_RESTART, NULL);
         ph_config_compare(server->config, config, note_change,
                           &(struct comparison){&server->log, restart_keys});
-        ph_config_free(&server->reloaded);
-        server->reloaded = config;
         config = NULL;
     }
     log_problems(server, &problems);

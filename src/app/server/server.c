@@ -18,7 +18,6 @@
 #include "app/server/notify.h"
 #include "app/storage/cassandra.h"
 #include "auth/delegated.h"
-#include "auth/throttle.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "base/periodic.h"
@@ -214,8 +213,6 @@ static int open_pool(struct ph_server *server, struct ph_error *err)
         .connections_per_address_max = root->limits.connections_per_address,
         .unauthenticated_per_address_max = root->limits.unauthenticated_per_address,
         .connections_per_user_max = root->limits.connections_per_user,
-        .trusted_networks = server->trusted_networks.list,
-        .trusted_network_count = server->trusted_networks.count,
         .tls_handshake_ms = root->workers.tls_handshake_seconds * 1000U,
         .stop_grace_ms = root->workers.stop_seconds * 1000U,
         .proxy_networks = server->proxy_networks.list,
@@ -223,12 +220,6 @@ static int open_pool(struct ph_server *server, struct ph_error *err)
         .log = &server->log,
         .clock = &ph_clock_system,
     };
-    const struct ph_throttle_sharing sharing = {
-        .failing_users_max = root->auth.failing_users_per_address,
-        .trusted_networks = server->trusted_networks.list,
-        .trusted_network_count = server->trusted_networks.count,
-    };
-    ph_throttle_share(ph_auth_throttle(server->layers.auth), &sharing);
     int result = ph_pool_new(&options, &server->pool, err);
     if (result != PH_OK) {
         return result;
@@ -444,6 +435,7 @@ static int watch_problems(struct ph_server *server, struct ph_error *err)
 static int begin_standby(struct ph_server *server, struct ph_error *err)
 {
     ph_server_fill_contexts(server);
+    ph_live_apply(server);
     int result = ph_trusted_date_start(server->layers.db, &server->log, err);
     result = result == PH_OK ? ph_server_standby_start(server, err) : result;
     result = result == PH_OK ? ph_server_certificates_start(server, err) : result;
@@ -466,6 +458,7 @@ int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
     if (result == PH_OK) {
         result = ph_server_outbound_open(&server->outbound, &server->layers, server->pool, err);
     }
+    ph_live_apply(server);
     server->admin.runner = server->outbound.runner;
     server->admin.routes = server->outbound.routes;
     server->inbound.auth.reports = server->outbound.dmarc_reports;
@@ -611,11 +604,9 @@ static void undo(struct ph_server *server)
     ph_sendmail_listener_fini(&server->sendmail);
     ph_server_standby_fini(&server->standby);
     ph_config_free(&server->reloaded);
-    ph_config_free(&server->adopted);
+    ph_live_free(&server->live);
     free(server->plaintext_networks.list);
-    free(server->relay_networks.list);
     free(server->proxy_networks.list);
-    free(server->trusted_networks.list);
     if (server->lock_fd >= 0) {
         close(server->lock_fd);
     }

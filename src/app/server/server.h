@@ -24,6 +24,7 @@
 #include "app/server/certificates.h"
 #include "app/server/http_services.h"
 #include "app/server/inbound.h"
+#include "app/server/live.h"
 #include "app/server/milters.h"
 #include "app/server/outbound.h"
 #include "app/server/sandbox.h"
@@ -37,18 +38,13 @@
 #include "pop3/pop3.h"
 #include "smtp/smtp.h"
 
-struct ph_networks {
-    struct ph_network *list;
-    size_t count;
-};
-
 struct ph_server {
     const struct ph_cli_call *call; /* to load the configuration again */
     const struct ph_config *config; /* what runs: */
     struct ph_config running;       /* the one of the start, borrowed, */
-    struct ph_config_root root;     /* but for the profile and `adopted` */
-    struct ph_config *reloaded;     /* of the last successful reload, unless it is adopted */
-    struct ph_config *adopted;      /* `root` borrows its LIVE values; NULL before a profile change */
+    struct ph_config_root root;     /* but a profile change sets the profile and the LIVE values */
+    struct ph_live *live;           /* the newest version of the LIVE values */
+    struct ph_config *reloaded;     /* of the last successful reload; NULL if `live` has it */
     _Atomic enum ph_config_cassandra_profile next_profile; /* what the last reload found */
     bool is_stopping;                                      /* of the thread of the signals */
     uint64_t started_us;
@@ -58,9 +54,7 @@ struct ph_server {
     int lock_fd; /* of the data directory, where the store has no lock; -1: none */
     struct ph_layers layers;
     struct ph_networks plaintext_networks;
-    struct ph_networks relay_networks;
     struct ph_networks proxy_networks;
-    struct ph_networks trusted_networks;
     struct ph_login_delays *login_delays;
     struct ph_retention_cache retention;
     struct ph_pop3_context pop3;
@@ -97,6 +91,9 @@ int ph_server_reload(struct ph_server *server, json_t *restart_keys, struct ph_e
 
 /* ---- Between the server's own files ---- */
 
+/* The caller frees the list, also after a failure. */
+int ph_server_parse_networks(char *const *texts, unsigned count, struct ph_networks *out_networks,
+                             struct ph_error *err) PH_MUST_USE;
 /* Once (contexts.c). */
 int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err) PH_MUST_USE;
 /* Each time that the layers were opened, before the first session. */

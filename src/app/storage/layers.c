@@ -340,15 +340,9 @@ static struct ph_quota_options quota(const struct ph_layers *layers)
     return options;
 }
 
-static int open_history(struct ph_layers *layers, struct ph_error *err)
+int ph_layers_open_history(struct ph_layers *layers, unsigned days, struct ph_error *err)
 {
-    unsigned days = layers->config->root->history.days;
-    const struct ph_config_history *history = &layers->config->root->history;
-    layers->peers = (struct ph_peers){.urls = (const char *const *)history->servers,
-                                      .count = history->servers_count,
-                                      .token_file = history->token_file,
-                                      .ca_file = history->tls_ca_file};
-    if (days == 0 || layers->is_mirror) { /* a mirror's history files are copies */
+    if (layers->history != NULL || days == 0 || layers->is_mirror) { /* a mirror's history files are copies */
         return PH_OK;
     }
     char *directory = ph_layers_path(layers->config, "history");
@@ -356,6 +350,16 @@ static int open_history(struct ph_layers *layers, struct ph_error *err)
                                 &layers->history, err);
     free(directory);
     return result;
+}
+
+static int open_history(struct ph_layers *layers, struct ph_error *err)
+{
+    const struct ph_config_history *history = &layers->config->root->history;
+    layers->peers = (struct ph_peers){.urls = (const char *const *)history->servers,
+                                      .count = history->servers_count,
+                                      .token_file = history->token_file,
+                                      .ca_file = history->tls_ca_file};
+    return ph_layers_open_history(layers, history->days, err);
 }
 
 /* Apache James announces nothing, so servers that share its keyspace are only listed. */
@@ -483,6 +487,13 @@ struct ph_sieve_options ph_layers_sieve(const struct ph_config_root *root)
     };
 }
 
+struct ph_quota_template ph_layers_quota_template(const struct ph_config_root *root)
+{
+    return (struct ph_quota_template){ph_bytes_str(root->quota.warning_from),
+                                      ph_bytes_str(root->quota.warning_subject),
+                                      ph_bytes_str(root->quota.warning_text)};
+}
+
 static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
 {
     const struct ph_config_root *root = layers->config->root;
@@ -520,9 +531,7 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .allows_any_sender = root->smtp.send_as_others,
         .tags_spam = offers_only_pop3(root),
     };
-    const struct ph_quota_template template = {ph_bytes_str(root->quota.warning_from),
-                                               ph_bytes_str(root->quota.warning_subject),
-                                               ph_bytes_str(root->quota.warning_text)};
+    const struct ph_quota_template template = ph_layers_quota_template(root);
     const int made = ph_deliveries_new(&options, &layers->deliveries, err);
     if (made == PH_OK) {
         ph_quota_warnings_set_template(layers->deliveries, &template);

@@ -11,6 +11,7 @@
 #include "admin/health/peers.h"
 #include "admin/operations/operations.h"
 #include "app/config/config.h"
+#include "delivery/notice/quota_text.h"
 #include "mailbox/history.h"
 
 struct ph_layers {
@@ -26,7 +27,7 @@ struct ph_layers {
     struct ph_blob_store *blobs;
     struct ph_accounts *accounts;
     struct ph_auth *auth;
-    struct ph_history *history; /* NULL: none is kept */
+    struct ph_history *history; /* NULL: none has been kept since the layers were opened */
     struct ph_peers peers;      /* who has more of it */
     struct ph_mailboxes *mailboxes;
     struct ph_queue *queue; /* NULL if sending is off and the keyspace has no queue tables */
@@ -59,6 +60,12 @@ void ph_layers_log(const struct ph_config *config, struct ph_log *out_log);
 
 /* Returns the Sieve settings, which borrow from ROOT. */
 struct ph_sieve_options ph_layers_sieve(const struct ph_config_root *root);
+
+/* Returns the texts of a quota warning, which borrow from ROOT. */
+struct ph_quota_template ph_layers_quota_template(const struct ph_config_root *root);
+
+/* Opens LAYERS->history unless it is open, DAYS is 0, or the store is a mirror's copy. Nothing is recorded there until ph_history_use. */
+int ph_layers_open_history(struct ph_layers *layers, unsigned days, struct ph_error *err) PH_MUST_USE;
 
 /* "sqlite" or "cassandra". */
 const char *ph_layers_engine(const struct ph_config *config);

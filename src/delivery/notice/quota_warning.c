@@ -46,6 +46,14 @@ static void log_warning(const struct ph_deliveries_options *options, struct ph_b
     ph_log_end(&line);
 }
 
+static struct ph_quota_template template_of(struct ph_deliveries *deliveries)
+{
+    pthread_mutex_lock(&deliveries->lock);
+    const struct ph_quota_template template = deliveries->quota_template;
+    pthread_mutex_unlock(&deliveries->lock);
+    return template;
+}
+
 /* He may have deleted mail since, or the sum was too high. */
 static void warn(struct ph_job *job)
 {
@@ -65,7 +73,8 @@ static void warn(struct ph_job *job)
         if (result == PH_OK) {
             const struct ph_quota_letter letter = {options->hostname, ph_real_us(options->clock), user,
                                                    &quota};
-            ph_quota_letter_put(&text, &warning->deliveries->quota_template, &letter);
+            const struct ph_quota_template template = template_of(warning->deliveries);
+            ph_quota_letter_put(&text, &template, &letter);
             result = deliver(warning->deliveries, user, ph_buf_view(&text), &err);
         }
         log_warning(options, user, ph_quota_percent(&quota), result, &err);
@@ -92,7 +101,9 @@ static void crossed(void *ctx, struct ph_bytes user, unsigned percent)
 void ph_quota_warnings_set_template(struct ph_deliveries *deliveries,
                                     const struct ph_quota_template *template)
 {
+    pthread_mutex_lock(&deliveries->lock);
     deliveries->quota_template = *template;
+    pthread_mutex_unlock(&deliveries->lock);
 }
 
 void ph_quota_warnings_start(struct ph_deliveries *deliveries)

@@ -7,7 +7,7 @@
 
 struct ph_deliveries;
 
-/* Call it before any mail is added. The texts of TEMPLATE must live as long as DELIVERIES. */
+/* The texts of TEMPLATE must live as long as DELIVERIES, even if they are replaced. Any thread. */
 void ph_quota_warnings_set_template(struct ph_deliveries *deliveries,
                                     const struct ph_quota_template *template);
 

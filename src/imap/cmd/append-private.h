@@ -22,6 +22,7 @@ struct ph_imap_appended {
 struct ph_imap_append {
     struct ph_arena arena;
     struct ph_plan plan;
+    uint64_t max_bytes; /* APPENDLIMIT when the command began */
     struct ph_spool spool;
     struct ph_spool_pool *spool_pool;
     struct ph_buf lines;

@@ -124,7 +124,7 @@ static void begin_message(struct ph_imap_append *append, const struct ph_imap_ap
 static void announce(struct ph_conn *conn, struct ph_imap_session *session, uint64_t size)
 {
     struct ph_imap_append *append = session->append;
-    if (append->refusal == NULL && size > ph_imap_context_of(conn)->append_max_bytes - append->size) {
+    if (append->refusal == NULL && size > append->max_bytes - append->size) {
         append->refusal = "[TOOBIG] The message is larger than APPENDLIMIT";
     }
     if (append->refusal == NULL) {
@@ -168,7 +168,8 @@ static enum ph_step begin(struct ph_conn *conn, struct ph_imap_session *session,
     ph_arena_init(&append->arena, ARENA_BYTES);
     ph_arena_init(&append->line_arena, 0);
     ph_plan_init(&append->plan, &append->arena);
-    ph_spool_init(&append->spool, context->spool_dir, SPOOL_MEMORY_BYTES, context->append_max_bytes * 2);
+    append->max_bytes = context->append_max_bytes;
+    ph_spool_init(&append->spool, context->spool_dir, SPOOL_MEMORY_BYTES, append->max_bytes * 2);
     append->spool_pool = ph_blob_spool_pool(context->blobs);
     ph_buf_init(&append->lines, (size_t)2 * PIECE_BYTES);
     ph_summary_init(&append->summary);
@@ -323,8 +324,7 @@ static int open_url(struct ph_conn *conn, struct ph_imap_session *session, struc
     }
     announce(conn, session, ph_imap_url_left(append->source));
     append->copied += ph_imap_url_left(append->source);
-    if (append->refusal == NULL &&
-        append->copied / COPIED_LIMITS_MAX > ph_imap_context_of(conn)->append_max_bytes) {
+    if (append->refusal == NULL && append->copied / COPIED_LIMITS_MAX > append->max_bytes) {
         append->refusal = "[LIMIT] The URLs of one APPEND refer to too much data";
     }
     return PH_OK;

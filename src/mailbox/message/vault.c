@@ -194,6 +194,11 @@ static int keep(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, c
                : result;
 }
 
+void ph_vault_enable(struct ph_mailboxes *mailboxes, bool is_on)
+{
+    mailboxes->has_vault = is_on;
+}
+
 int ph_vault_keep(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, const struct ph_uuid *ids,
                   size_t count, struct ph_error *err)
 {
@@ -303,6 +308,8 @@ struct picked {
     struct ph_vault_item *list;
     size_t count;
     /* Which: */
+    bool (*test)(const struct ph_vault_item *item, const void *ctx); /* NULL: by the rest */
+    const void *test_ctx;
     const struct ph_uuid *ids;   /* NULL: by the time */
     const struct ph_bytes *from; /* the mailbox of each; NULL: any */
     size_t id_count;
@@ -312,6 +319,9 @@ struct picked {
 
 static bool is_wanted(const struct picked *picked, const struct ph_vault_item *item)
 {
+    if (picked->test != NULL) {
+        return picked->test(item, picked->test_ctx);
+    }
     if (picked->ids == NULL) {
         return ph_trusted_stamp_ms(&picked->date, item->deleted_ms) < picked->before_ms;
     }
@@ -342,6 +352,8 @@ static int pick(const struct ph_vault_item *item, void *ctx)
     return PH_OK;
 }
 
+enum { USED_AT_ONCE = 4096 };
+
 /* Calls USE for the messages of each mailbox of USER's vault that were picked. */
 static int use_picked(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct picked *picked,
                       int (*use)(const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count,
@@ -352,8 +364,9 @@ static int use_picked(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
     int result = PH_OK;
     for (size_t at = 0, next; result == PH_OK && at < picked->count; at = next) {
         struct ph_mailbox vault;
-        for (next = at;
-             next < picked->count && picked->list[next].mailbox.ptr == picked->list[at].mailbox.ptr; next++) {
+        for (next = at; next < picked->count && next - at < USED_AT_ONCE &&
+                        picked->list[next].mailbox.ptr == picked->list[at].mailbox.ptr;
+             next++) {
             ids[next - at] = picked->list[next].id;
         }
         result =
@@ -407,21 +420,35 @@ static int restore_some(const struct ph_mailbox *vault, const struct ph_uuid *id
     return result;
 }
 
+static int restore_picked(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
+                          struct picked *picked, struct ph_bytes to, size_t *out_count, struct ph_error *err)
+{
+    struct restoring restoring = {mailboxes, {.is_administrator = true, .by = by}, user, to, 0};
+    ph_arena_init(&picked->arena, 0);
+    int result = ph_vault_list(mailboxes, user, pick, picked, err);
+    if (result == PH_OK) {
+        result = use_picked(mailboxes, user, picked, restore_some, &restoring, err);
+    }
+    *out_count = restoring.count;
+    free(picked->list);
+    ph_arena_fini(&picked->arena);
+    return result;
+}
+
 int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
                      const struct ph_uuid *ids, const struct ph_bytes *from, size_t count, struct ph_bytes to,
                      size_t *out_count, struct ph_error *err)
 {
     struct picked picked = {.ids = ids, .from = from, .id_count = count};
-    struct restoring restoring = {mailboxes, {.is_administrator = true, .by = by}, user, to, 0};
-    ph_arena_init(&picked.arena, 0);
-    int result = ph_vault_list(mailboxes, user, pick, &picked, err);
-    if (result == PH_OK) {
-        result = use_picked(mailboxes, user, &picked, restore_some, &restoring, err);
-    }
-    *out_count = restoring.count;
-    free(picked.list);
-    ph_arena_fini(&picked.arena);
-    return result;
+    return restore_picked(mailboxes, by, user, &picked, to, out_count, err);
+}
+
+int ph_vault_restore_if(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
+                        bool (*test)(const struct ph_vault_item *item, const void *ctx), const void *ctx,
+                        struct ph_bytes to, size_t *out_count, struct ph_error *err)
+{
+    struct picked picked = {.test = test, .test_ctx = ctx};
+    return restore_picked(mailboxes, by, user, &picked, to, out_count, err);
 }
 
 int ph_vault_expunge(const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count, void *ctx,

@@ -18,6 +18,9 @@
 #include "mailbox/mailbox.h"
 #include "store/account/usage.h"
 
+/* Turns the vault on or off for later deletions. */
+void ph_vault_enable(struct ph_mailboxes *mailboxes, bool is_on);
+
 /* To be called before the messages are deleted, which they may be if it returns PH_OK. */
 int ph_vault_keep(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, const struct ph_uuid *ids,
                   size_t count, struct ph_error *err) PH_MUST_USE;
@@ -63,6 +66,11 @@ int ph_vault_list_for_user(struct ph_mailboxes *mailboxes, struct ph_bytes user,
 int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
                      const struct ph_uuid *ids, const struct ph_bytes *from, size_t count, struct ph_bytes to,
                      size_t *out_count, struct ph_error *err) PH_MUST_USE;
+
+/* The same for the messages that TEST accepts. */
+int ph_vault_restore_if(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
+                        bool (*test)(const struct ph_vault_item *item, const void *ctx), const void *ctx,
+                        struct ph_bytes to, size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
 /* Deletes messages of the vault for good. *OUT_COUNT: those that were there. Fails as ph_holds_check_free does if there are any. */
 int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *ids,

@@ -19,8 +19,7 @@ struct ph_smtp_clients {
     char *spool_directory;
     char *hostname;
     struct ph_smtp_timeouts timeouts;
-    struct ph_address sources[2]; /* indexed by ph_address_is_ipv4 */
-    bool has_source[2];
+    const struct ph_smtp_sources *_Atomic sources; /* may be NULL */
     struct ph_tokens *tokens;
     SSL_CTX *tls;
     X509_STORE *authorities;

@@ -268,11 +268,12 @@ static enum ph_tls_level level_of(const struct ph_route_host *host)
 static int connect_to_host(struct ph_smtp_client *client, struct ph_error *err)
 {
     const struct ph_smtp_clients *clients = client->clients;
+    const struct ph_smtp_sources *sources = clients->sources;
     const bool is_ipv4 = ph_address_is_ipv4(&client->host->address);
     const struct ph_client_options options = {
         .address = client->host->address,
         .unix_path = client->host->unix_path,
-        .source = clients->has_source[is_ipv4] ? &clients->sources[is_ipv4] : NULL,
+        .source = sources != NULL && sources->is_set[is_ipv4] ? &sources->addresses[is_ipv4] : NULL,
         .connect_ms = clients->timeouts.connect_ms,
         .handshake_ms = clients->timeouts.command_ms,
         .is_implicit_tls = client->host->is_implicit_tls,

@@ -34,16 +34,26 @@ struct ph_smtp_clients_options {
     struct ph_queue *queue;
     struct ph_signer *signer; /* this and the directory are for mail that is converted to 7 bits */
     const char *spool_directory;
-    const char *hostname;    /* for EHLO */
-    const char *ca_file;     /* trusted in addition to the system's CAs; NULL or empty for none */
-    const char *source_ipv4; /* the address to connect from; NULL or empty for any */
-    const char *source_ipv6;
+    const char *hostname;             /* for EHLO */
+    const char *ca_file;              /* trusted in addition to the system's CAs; NULL or empty for none */
     struct ph_smtp_timeouts timeouts; /* 0 selects the default */
 };
 
-/* PH_EINVALID: the CA file or a source address is unusable. */
+/* PH_EINVALID: the CA file is unusable. */
 int ph_smtp_clients_new(const struct ph_smtp_clients_options *options, struct ph_smtp_clients **out_clients,
                         struct ph_error *err) PH_MUST_USE;
+
+/* The addresses to connect from. Both arrays are indexed by ph_address_is_ipv4. */
+struct ph_smtp_sources {
+    struct ph_address addresses[2];
+    bool is_set[2];
+};
+/* An empty text leaves the choice to the system. */
+int ph_smtp_sources_parse(const char *ipv4, const char *ipv6, struct ph_smtp_sources *out_sources,
+                          struct ph_error *err) PH_MUST_USE;
+/* Applies SOURCES to new connections. They are borrowed until ph_smtp_clients_free, even if replaced. Any thread. */
+void ph_smtp_clients_set_sources(struct ph_smtp_clients *clients, const struct ph_smtp_sources *sources);
+
 /* Call when every client has had `closed`, which is so after ph_pool_run or ph_pool_end_sessions. */
 void ph_smtp_clients_free(struct ph_smtp_clients **clients);
 

@@ -19,12 +19,12 @@ enum { DANE_TA = 2, DANE_EE = 3, TLSA_HEADER_BYTES = 3 };
 
 /* ---- Life ---- */
 
-static int set_source(struct ph_smtp_clients *clients, const char *text, bool is_ipv4, struct ph_error *err)
+static int set_source(struct ph_smtp_sources *sources, const char *text, bool is_ipv4, struct ph_error *err)
 {
-    if (text == NULL || text[0] == '\0') {
+    if (text[0] == '\0') {
         return PH_OK;
     }
-    struct ph_address *source = &clients->sources[is_ipv4];
+    struct ph_address *source = &sources->addresses[is_ipv4];
     struct ph_network network = {0};
     const bool is_address = strchr(text, '/') == NULL && ph_network_parse(text, &network, NULL) == PH_OK;
     memcpy(source->ip, network.ip, sizeof source->ip);
@@ -33,8 +33,21 @@ static int set_source(struct ph_smtp_clients *clients, const char *text, bool is
         return ph_fail(err, PH_EINVALID, "outbound.source_ipv%d: \"%.80s\" is not an IPv%d address", version,
                        text, version);
     }
-    clients->has_source[is_ipv4] = true;
+    sources->is_set[is_ipv4] = true;
     return PH_OK;
+}
+
+int ph_smtp_sources_parse(const char *ipv4, const char *ipv6, struct ph_smtp_sources *out_sources,
+                          struct ph_error *err)
+{
+    *out_sources = (struct ph_smtp_sources){0};
+    const int result = set_source(out_sources, ipv4, true, err);
+    return result == PH_OK ? set_source(out_sources, ipv6, false, err) : result;
+}
+
+void ph_smtp_clients_set_sources(struct ph_smtp_clients *clients, const struct ph_smtp_sources *sources)
+{
+    clients->sources = sources;
 }
 
 static int set_up_tls(struct ph_smtp_clients *clients, const char *ca_file, struct ph_error *err)
@@ -76,13 +89,7 @@ int ph_smtp_clients_new(const struct ph_smtp_clients_options *options, struct ph
         .final_ms = or_default(options->timeouts.final_ms, FINAL_MS),
     };
     pthread_mutex_init(&clients->authorities_lock, NULL);
-    int result = set_source(clients, options->source_ipv4, true, err);
-    if (result == PH_OK) {
-        result = set_source(clients, options->source_ipv6, false, err);
-    }
-    if (result == PH_OK) {
-        result = set_up_tls(clients, options->ca_file, err);
-    }
+    const int result = set_up_tls(clients, options->ca_file, err);
     if (result != PH_OK) {
         ph_smtp_clients_free(&clients);
     }

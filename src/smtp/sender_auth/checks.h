@@ -32,6 +32,7 @@ struct ph_sender_checks {
     atomic_uint pending; /* parallel lookups of the envelope */
     bool has_blocklist_results;
     struct ph_dnsbl_answer *blocklists; /* one for each list, in `session_arena` */
+    size_t blocklist_count;
     struct ph_arena session_arena;
     struct ph_arena arena;
     struct ph_sender_message message;

@@ -31,6 +31,7 @@ static void on_blocklists(void *ctx, const struct ph_dnsbl_answer *answers, size
     struct ph_sender_checks *checks = ctx;
     struct ph_arena *arena = &checks->session_arena;
     checks->blocklists = ph_arena_alloc(arena, count * sizeof *answers);
+    checks->blocklist_count = count;
     for (size_t i = 0; i < count; i++) {
         checks->blocklists[i] = (struct ph_dnsbl_answer){
             .result = answers[i].result,
@@ -68,11 +69,15 @@ static bool check_envelope(struct ph_sender_checks *checks, const struct ph_smtp
         checks->message.dkim = ph_dkim_check_new(auth->verifier, auth->header_max_bytes);
     }
     atomic_store(&checks->pending, 1);
-    if (auth->blocklist_count > 0 && !checks->has_blocklist_results) {
+    const char *const *lists = auth->blocklists;
+    size_t list_count = 0;
+    while (lists[list_count] != NULL) {
+        list_count++;
+    }
+    if (list_count > 0 && !checks->has_blocklist_results) {
         checks->has_blocklist_results = true;
         atomic_fetch_add(&checks->pending, 1);
-        ph_dnsbl_check(auth->resolver, &checks->client, auth->blocklists, auth->blocklist_count,
-                       on_blocklists, checks);
+        ph_dnsbl_check(auth->resolver, &checks->client, lists, list_count, on_blocklists, checks);
     }
     if (auth->checks_spf) {
         const struct ph_spf_request request = {

@@ -36,8 +36,7 @@ struct ph_sender_auth {
     bool checks_dmarc; /* requires SPF and DKIM */
     const char *hostname;
     const char *authserv_id;
-    const char *const *blocklists;
-    size_t blocklist_count;
+    const char *const *_Atomic blocklists; /* ends with NULL; a reload changes it */
     const struct ph_network *trusted_networks;
     size_t trusted_network_count;
     size_t header_max_bytes;

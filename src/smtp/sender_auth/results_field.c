@@ -116,7 +116,7 @@ void ph_sender_put_fields(const struct ph_sender_checks *checks, const char *hel
         }
         ph_buf_str(out, "\r\n");
     }
-    for (size_t i = 0; i < auth->blocklist_count; i++) {
+    for (size_t i = 0; i < checks->blocklist_count; i++) {
         const struct ph_dnsbl_answer *answer = &checks->blocklists[i];
         if (answer->result == PH_DNSBL_LISTED) {
             ph_buf_printf(out, "X-Blocklist: %s=%s\r\n", answer->zone, answer->code);

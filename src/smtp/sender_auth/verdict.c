@@ -20,7 +20,7 @@ static void weigh_blocklists(const struct ph_sender_checks *checks, struct ph_ar
                              struct decision *decision)
 {
     const struct ph_sender_auth *auth = checks->auth;
-    for (size_t i = 0; i < auth->blocklist_count && auth->actions.listed > decision->action; i++) {
+    for (size_t i = 0; i < checks->blocklist_count && auth->actions.listed > decision->action; i++) {
         const struct ph_dnsbl_answer *answer = &checks->blocklists[i];
         if (answer->result == PH_DNSBL_LISTED) {
             char client[PH_ADDRESS_TEXT_MAX];
@@ -129,7 +129,7 @@ static void count_envelope(const struct ph_sender_checks *checks, struct ph_conn
     if (checks->auth->checks_spf) {
         ph_conn_count(conn, PH_COUNT_SPF_RESULTS + (unsigned)checks->message.spf.result, 1);
     }
-    for (size_t i = 0; i < checks->auth->blocklist_count; i++) {
+    for (size_t i = 0; i < checks->blocklist_count; i++) {
         const struct ph_dnsbl_answer *answer = &checks->blocklists[i];
         ph_conn_count(conn, PH_COUNT_BLOCKLIST_RESULTS + (unsigned)answer->result, 1);
         if (answer->result != PH_DNSBL_NOT_LISTED) {
