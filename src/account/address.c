@@ -96,7 +96,7 @@ static int domain_by_labels(struct ph_bytes domain, struct ph_arena *arena, stru
     } else if (!is_host_name(ph_bytes_str((const char *)ascii))) {
         result = ph_fail(err, PH_EINVALID, "domain is not a valid host name");
     } else if (strlen(unicode) > PH_ADDRESS_DOMAIN_MAX) {
-        result = ph_fail(err, PH_EINVALID, "domain longer than %d octets", PH_ADDRESS_DOMAIN_MAX);
+        result = ph_fail(err, PH_EINVALID, "domain longer than %d bytes", PH_ADDRESS_DOMAIN_MAX);
     } else {
         *out_domain = ph_arena_bytes(arena, ph_bytes_str(unicode));
     }
@@ -112,7 +112,7 @@ int ph_domain_canonical(struct ph_bytes domain, struct ph_arena *arena, struct p
         return ph_fail(err, PH_EINVALID, "domain is empty");
     }
     if (domain.len > PH_ADDRESS_DOMAIN_MAX) {
-        return ph_fail(err, PH_EINVALID, "domain longer than %d octets", PH_ADDRESS_DOMAIN_MAX);
+        return ph_fail(err, PH_EINVALID, "domain longer than %d bytes", PH_ADDRESS_DOMAIN_MAX);
     }
     if (!ph_utf8_is_valid(domain) || ph_bytes_find(domain, 0) < domain.len) {
         return ph_fail(err, PH_EINVALID, "domain is not valid UTF-8 or contains NUL");
@@ -235,7 +235,7 @@ static int local_canonical(struct ph_bytes local, size_t max, struct ph_arena *a
     content = ph_unicode_nfc(lower(content, arena), arena);
     *out_local = ph_local_part_quote(content, arena);
     if (out_local->len > max) {
-        return ph_fail(err, PH_EINVALID, "local part longer than %zu octets", max);
+        return ph_fail(err, PH_EINVALID, "local part longer than %zu bytes", max);
     }
     return PH_OK;
 }
@@ -286,7 +286,7 @@ static int canonical(struct ph_bytes address, bool is_in_envelope, struct ph_are
         return ph_fail(err, PH_EINVALID, "address has no domain");
     }
     if (local.len > max) {
-        return ph_fail(err, PH_EINVALID, "local part longer than %zu octets", max);
+        return ph_fail(err, PH_EINVALID, "local part longer than %zu bytes", max);
     }
     if (!ph_utf8_is_valid(local)) {
         return ph_fail(err, PH_EINVALID, "local part is not UTF-8");

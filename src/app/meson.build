@@ -3,6 +3,7 @@
 main_source = files('main.c')
 docs_source = files('cli/help/docs.c', 'cli/help/docs_completion.c', 'cli/help/docs_problems.c', 'cli/help/docs_store.c') # prints the tables for tools/generate-docs
 sources = files(
+  'cli/alias.c',
   'cli/backup/command.c',
   'cli/backup/copy.c',
   'cli/backup/copy_directory.c',
@@ -18,6 +19,7 @@ sources = files(
   'cli/input.c',
   'cli/operation.c',
   'cli/output/detailed_list.c',
+  'cli/output/largest.c',
   'cli/output/output.c',
   'cli/output/output_account.c',
   'cli/output/output_overview.c',
@@ -28,6 +30,7 @@ sources = files(
   'cli/output/output_trace.c',
   'cli/output/preview.c',
   'cli/output/progress.c',
+  'cli/output/readable.c',
   'cli/output/terminal.c',
   'cli/restore/command.c',
   'cli/restore/copy.c',

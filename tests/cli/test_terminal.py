@@ -105,7 +105,7 @@ def test_errors_warnings_and_questions_are_escaped(site):
 
 def test_a_terminal_gets_plain_words(site):
     [message] = site.json("message", "list", USER)
-    assert shown(site, "quota", "show").split()[:5] == ["USER", "MESSAGES", "MESSAGES_MAX", "BYTES", "BYTES_MAX"]
+    assert re.split("  +", shown(site, "quota", "show"))[:5] == ["USER", "MESSAGES", "MESSAGE LIMIT", "SIZE", "SIZE LIMIT"]
     assert " present " in shown(site, "history", USER, message["id"])
     assert "\tis there\t" in site.lines("history", USER, message["id"])[-1]
     assert {"bytes", "indexed"} <= set(shown(site, "index", "status").split())

@@ -34,6 +34,7 @@ VALUES = {
     **dict.fromkeys(["target", "who", "identifier", "forward", "sender", "recipient", "mailFrom", "from", "to"], "anybody"),
     **dict.fromkeys(["domain", "source", "new"], "domain"),
     **dict.fromkeys(["id", "message", "task"], "some_id"),
+    "larger": ["1"], "smaller": ["10M"],
     **dict.fromkeys(["since", "olderThan", "for", "timeout"], ["1d"]),
     **dict.fromkeys(["until", "fromDate", "submittedAfter", "startedAfter", "completedAfter", "failedAfter"], ["2020-01-01T00:00:00Z"]),
     **dict.fromkeys(["toDate", "submittedBefore", "startedBefore", "completedBefore", "failedBefore"], ["2099-01-01T00:00:00Z"]),

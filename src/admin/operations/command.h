@@ -88,6 +88,9 @@
       "oldest time to list: 2026-12-24, 2026-12-24T12:00:00Z, or an age such as 2h")                          \
     X(MESSAGE_ID, "--message-id", 0, "TEXT", "Message-ID header field, with or without angle brackets")       \
     X(TEXT, "--text", 0, "TEXT", "phrase in the header or the text of a message")                             \
+    X(LARGER, "--larger", 0, "SIZE", "only messages larger than this, such as 20M")                           \
+    X(SMALLER, "--smaller", 0, "SIZE", "only messages smaller than this")                                     \
+    X(LARGEST, "--largest", 0, "NUMBER", "list only the NUMBER largest, in descending order")                 \
     X(EXPORT, "--export", 0, "DIRECTORY", "write the matches as .eml files, with a manifest")                 \
     X(SELECTOR, "--selector", 0, "NAME", "DKIM selector; default: the algorithm and the date")                \
     X(ALGORITHM, "--algorithm", 0, "NAME", "rsa (2048 bits, the default) or ed25519")                         \
@@ -116,7 +119,7 @@
     X(TOTALS, "--totals", 0, NULL, "also show each domain's state, users, usage and limits")                  \
     X(LONG, "--long", 0, NULL, "also show each user's state, usage and last login")                           \
     X(WITH_USERS, "--with-users", 0, NULL, "also delete the domain's users and their mail")                   \
-    X(INTO, "--into", 0, "USER", "restore into this account")                                                 \
+    X(INTO, "--into", 0, "NAME", "restore into this account")                                                 \
     X(KEEP_REVOCATIONS, "--keep-revocations", 0, NULL,                                                        \
       "keep the replaced store's revocations, passwords and holds; default from level 3")                     \
     X(NO_KEEP_REVOCATIONS, "--no-keep-revocations", 0, NULL, "only list the access that comes back")          \

@@ -108,6 +108,7 @@ struct ph_op_declaration {
         enum ph_cli_option option;
         const char *operation;
         const char *columns;
+        bool is_default_on_terminal;
     } details;               /* of PH_CLI_KIND_DETAILED_LIST: what OPTION runs and prints instead */
     bool ends_with_text;     /* in a pipe, the last column keeps its line breaks */
     bool takes_options_once; /* otherwise the last value counts */

@@ -10,7 +10,9 @@
 
 #include <jansson.h>
 
+#include "app/cli/alias.h"
 #include "app/cli/help/mistake.h"
+#include "app/cli/output/largest.h"
 #include "app/cli/output/terminal.h"
 #include "base/arena.h"
 
@@ -114,10 +116,15 @@ static int check_options(const struct ph_cli_call *call, struct ph_error *err)
     return PH_OK;
 }
 
-static int check_call(const struct ph_cli_call *call, struct ph_error *err)
+static int check_call(struct ph_cli_call *call, struct ph_error *err)
 {
-    const int result = check_words(call, err);
-    return result == PH_OK ? check_options(call, err) : result;
+    int result = ph_cli_resolve_aliases(call, err);
+    result = result == PH_OK ? check_words(call, err) : result;
+    result = result == PH_OK ? check_options(call, err) : result;
+    return result == PH_OK && ph_cli_has(call, PH_CLI_LARGEST) && ph_largest_count(call) == 0
+               ? ph_fail(err, PH_EINVALID, "%s: --largest: expected a number from 1 to %d",
+                         call->command->name, PH_LARGEST_MAX)
+               : result;
 }
 
 /* ---- Options ---- */

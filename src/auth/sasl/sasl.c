@@ -233,7 +233,7 @@ int ph_sasl_step(struct ph_sasl *sasl, struct ph_bytes response, struct ph_error
 {
     sasl->challenge = (struct ph_bytes){0};
     if (response.len > message_max(sasl->mechanism)) {
-        return ph_fail(err, PH_EINVALID, "SASL message longer than %zu octets", message_max(sasl->mechanism));
+        return ph_fail(err, PH_EINVALID, "SASL message longer than %zu bytes", message_max(sasl->mechanism));
     }
     sasl->step++;
     return sasl->mechanism->message(sasl, response, err);

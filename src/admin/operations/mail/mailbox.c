@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Mailboxes and the messages in them. */
+#include "admin/operations/mail/search_match.h"
 #include "admin/operations/operations-private.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
@@ -150,21 +151,81 @@ int ph_op_mailbox_status(struct ph_operation *op)
     return result;
 }
 
-static int each_message(const struct ph_message *message, void *ctx)
+static json_t *item_of(const struct ph_message *message)
 {
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&message->id, id);
-    return ph_op_item(ctx, json_pack("{s:s, s:I, s:o}", "id", id, "octets", (json_int_t)message->size, "date",
-                                     ph_op_date(message->internal_date_ms)));
+    return json_pack("{s:s, s:I, s:o}", "id", id, "octets", (json_int_t)message->size, "date",
+                     ph_op_date(message->internal_date_ms));
+}
+
+static int each_message(const struct ph_message *message, void *ctx)
+{
+    return ph_op_item(ctx, item_of(message));
+}
+
+/* Listed messages that wait for their sender and subject. */
+struct page {
+    struct ph_operation *op;
+    struct ph_search_place place;
+    struct ph_mail_scan *scan;
+    json_t *items;
+    struct ph_uuid ids[PH_MAIL_SCAN_PAGE];
+};
+
+/* A message whose header cannot be read is listed with "error". */
+static int put_page(struct page *page)
+{
+    static const struct ph_search_criteria any = {.range.until_us = UINT64_MAX};
+    static const char *const keys[] = {"from", "subject", "error"};
+    const size_t count = json_array_size(page->items);
+    int result = count == 0 ? PH_OK
+                            : ph_mail_scan_load_ids(page->scan, &page->place.mailbox.id, page->ids, count,
+                                                    page->op->err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        json_t *item = json_array_get(page->items, i);
+        json_t *found = ph_search_evaluate(page->op, &any, &page->place, page->scan, i, &page->ids[i]);
+        for (size_t k = 0; k < sizeof keys / sizeof keys[0]; k++) {
+            json_object_set(item, keys[k], json_object_get(found, keys[k]));
+        }
+        json_decref(found);
+        result = ph_op_item(page->op, json_incref(item));
+    }
+    json_array_clear(page->items);
+    return result;
+}
+
+static int add_to_page(const struct ph_message *message, void *ctx)
+{
+    struct page *page = ctx;
+    page->ids[json_array_size(page->items)] = message->id;
+    json_array_append_new(page->items, item_of(message));
+    return json_array_size(page->items) == PH_MAIL_SCAN_PAGE ? put_page(page) : PH_OK;
+}
+
+static int list_with_headers(struct ph_operation *op, const struct ph_mailbox *mailbox)
+{
+    struct page page = {.op = op,
+                        .place = {mailbox->user, *mailbox, false},
+                        .scan = ph_mail_scan_new(op->admin->mailboxes, PH_MAIL_SCAN_FIELDS),
+                        .items = json_array()};
+    int result = ph_message_list(op->admin->mailboxes, &administrator, mailbox, add_to_page, &page, op->err);
+    result = result == PH_OK ? put_page(&page) : result;
+    json_decref(page.items);
+    ph_mail_scan_free(&page.scan);
+    return result;
 }
 
 int ph_op_message_list(struct ph_operation *op)
 {
     struct ph_mailbox mailbox;
-    int result = open_mailbox(op, &mailbox);
-    return result == PH_OK
-               ? ph_message_list(op->admin->mailboxes, &administrator, &mailbox, each_message, op, op->err)
-               : result;
+    const int result = open_mailbox(op, &mailbox);
+    if (result != PH_OK) {
+        return result;
+    }
+    return ph_op_flag(op, "long")
+               ? list_with_headers(op, &mailbox)
+               : ph_message_list(op->admin->mailboxes, &administrator, &mailbox, each_message, op, op->err);
 }
 
 int ph_op_message_show(struct ph_operation *op)

@@ -115,6 +115,9 @@ struct step {
 static int add_place(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct step *step = ctx;
+    if (!ph_search_is_in_mailbox(step->criteria.mailbox, mailbox->name)) {
+        return PH_OK;
+    }
     const bool is_vault = ph_hidden_is(mailbox->user);
     struct sorted_place sorted = {.place = {step->user, *mailbox, is_vault}};
     sorted.place.mailbox.user = ph_arena_bytes(&step->op->arena, mailbox->user);

@@ -12,7 +12,8 @@
  *     search export {MESSAGES}                       for each message an item {id, begin}, its bytes, and then {id, end} or {id, error}
  *     search delete {MESSAGES}                       for each message an item {id, outcome}: "deleted", "held" or "missing"
  *
- * CRITERIA are message-id, from, to, subject, text, since and until. MESSAGES are user, mailbox, vault and the list id.
+ * CRITERIA are message-id, from, to, subject, text, since, until, larger, smaller and mailbox.
+ * MESSAGES are user, mailbox, vault and the list id.
  * Every call has "search", an id that links the audit records of one search.
  *
  * A match is {user, mailbox, vault, id, date, bytes, message_id, from, to, subject}, with "journal" for a journal copy. What cannot

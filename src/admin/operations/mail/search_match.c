@@ -7,8 +7,10 @@
 
 #include "admin/operations/accounts/address_pattern.h"
 #include "admin/operations/mail/search_journal.h"
+#include "base/quantity.h"
 #include "base/utf8.h"
 #include "imap/search/search.h"
+#include "mailbox/name.h"
 #include "mime/address.h"
 #include "mime/encoded_word.h"
 #include "mime/header.h"
@@ -19,7 +21,8 @@ enum { VALUE_BYTES_MAX = 1000, FOLDED_BYTES_MAX = 18 * VALUE_BYTES_MAX };
 
 static int check_values(struct ph_operation *op)
 {
-    static const char *const keys[] = {"message-id", "from", "to", "subject", "text", "since", "until"};
+    static const char *const keys[] = {"message-id", "from",  "to",     "subject", "text",
+                                       "since",      "until", "larger", "smaller", "mailbox"};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         const json_t *value = json_object_get(op->request->arguments, keys[i]);
         const struct ph_bytes text = ph_bytes_of(json_string_value(value), json_string_length(value));
@@ -57,6 +60,38 @@ static int read_address(struct ph_operation *op, const char *key, struct ph_byte
     return result;
 }
 
+/* Leaves *OUT_BYTES as it is if KEY is not given. */
+static int read_size(struct ph_operation *op, const char *key, uint64_t min, uint64_t *out_bytes)
+{
+    struct ph_bytes text = {0};
+    const int result = ph_op_text_or(op, key, PH_BYTES(""), &text);
+    if (result != PH_OK || text.len == 0) {
+        return result;
+    }
+    return ph_quantity_parse(text, "bytes", out_bytes) == PH_QUANTITY_OK && *out_bytes >= min &&
+                   *out_bytes <= INT64_MAX
+               ? PH_OK
+               : ph_fail(op->err, PH_EINVALID, "%s: expected a size such as 500K or 20M", key);
+}
+
+static int read_sizes(struct ph_operation *op, struct ph_search_criteria *criteria)
+{
+    int result = read_size(op, "larger", 0, &criteria->min_bytes);
+    criteria->min_bytes += json_object_get(op->request->arguments, "larger") != NULL ? 1 : 0;
+    result = result == PH_OK ? read_size(op, "smaller", 1, &criteria->smaller_bytes) : result;
+    return result == PH_OK && criteria->smaller_bytes > 0 && criteria->smaller_bytes <= criteria->min_bytes
+               ? ph_fail(op->err, PH_EINVALID, "smaller: expected a size above that of larger")
+               : result;
+}
+
+int ph_search_read_mailbox(struct ph_operation *op, struct ph_bytes *out_name)
+{
+    const int result = ph_op_mailbox_name(op, "mailbox", "", out_name);
+    return result == PH_OK && json_object_get(op->request->arguments, "mailbox") != NULL
+               ? ph_mailbox_name_canonical(*out_name, &op->arena, out_name, op->err)
+               : result;
+}
+
 int ph_search_criteria_read(struct ph_operation *op, struct ph_search_criteria *out_criteria)
 {
     *out_criteria = (struct ph_search_criteria){0};
@@ -66,6 +101,8 @@ int ph_search_criteria_read(struct ph_operation *op, struct ph_search_criteria *
     result = result == PH_OK ? read_address(op, "to", &out_criteria->to) : result;
     result = result == PH_OK ? read_folded(op, "subject", &out_criteria->subject) : result;
     result = result == PH_OK ? read_folded(op, "text", &out_criteria->text) : result;
+    result = result == PH_OK ? read_sizes(op, out_criteria) : result;
+    result = result == PH_OK ? ph_search_read_mailbox(op, &out_criteria->mailbox) : result;
     result = result == PH_OK ? ph_op_time_range(op, &out_criteria->range) : result;
     return result == PH_OK && out_criteria->range.since_us >= out_criteria->range.until_us
                ? ph_fail(op->err, PH_EINVALID, "since: expected a time before that of until")
@@ -89,6 +126,18 @@ bool ph_search_is_in_range(const struct ph_search_criteria *criteria, int64_t da
     const struct ph_time_range *range = &criteria->range;
     return (range->since_us == 0 || date_ms >= (int64_t)(range->since_us / 1000)) &&
            (range->until_us == UINT64_MAX || date_ms < (int64_t)(range->until_us / 1000));
+}
+
+bool ph_search_is_in_mailbox(struct ph_bytes wanted, struct ph_bytes name)
+{
+    return wanted.len == 0 || ph_bytes_eq(wanted, name);
+}
+
+static bool row_matches(const struct ph_search_criteria *criteria, const struct ph_message_row *row)
+{
+    const uint64_t bytes = row->full_content_octets;
+    return ph_search_is_in_range(criteria, row->internal_date_ms) && bytes >= criteria->min_bytes &&
+           (criteria->smaller_bytes == 0 || bytes < criteria->smaller_bytes);
 }
 
 /* Returns the Message-ID without its angle brackets, and without the comments or folding around them. */
@@ -230,7 +279,7 @@ json_t *ph_search_evaluate(const struct ph_operation *op, const struct ph_search
     result = result == PH_OK ? ph_mail_scan_fields(scan, &fields, &err) : result;
     bool is_match = false;
     bool is_journal_copy = false;
-    if (result == PH_OK && ph_search_is_in_range(criteria, row->internal_date_ms)) {
+    if (result == PH_OK && row_matches(criteria, row)) {
         result = fields_match(criteria, scan, fields, &is_match, &is_journal_copy, &err);
     }
     if (is_match && criteria->text.len > 0) {

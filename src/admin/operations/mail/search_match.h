@@ -14,12 +14,19 @@ struct ph_search_criteria {
     struct ph_bytes subject; /* folded */
     struct ph_bytes text;    /* folded */
     struct ph_time_range range;
+    uint64_t min_bytes;
+    uint64_t smaller_bytes;  /* 0: no limit */
+    struct ph_bytes mailbox; /* as it is stored */
 };
 
 /* An empty value is an error, so that an unset shell variable does not widen a search. */
 int ph_search_criteria_read(struct ph_operation *op, struct ph_search_criteria *out_criteria) PH_MUST_USE;
 enum ph_mail_scan_depth ph_search_depth(const struct ph_search_criteria *criteria);
 bool ph_search_is_in_range(const struct ph_search_criteria *criteria, int64_t date_ms);
+
+/* Reads the filter "mailbox" as a stored name. It is empty if it is not given, and then selects all mailboxes. */
+int ph_search_read_mailbox(struct ph_operation *op, struct ph_bytes *out_name) PH_MUST_USE;
+bool ph_search_is_in_mailbox(struct ph_bytes wanted, struct ph_bytes name);
 
 /* A mailbox of a user, or of that user's vault. */
 struct ph_search_place {

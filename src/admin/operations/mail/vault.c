@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Messages that users deleted, for as long as the vault keeps them. */
 #include "mailbox/message/vault.h"
+#include "admin/operations/mail/search_match.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/time_range.h"
 #include "db/trusted_date.h"
@@ -14,7 +15,39 @@ static const int64_t DAY_MS = INT64_C(24) * 60 * 60 * 1000;
 struct search {
     struct ph_operation *op;
     struct ph_bytes text;
+    struct ph_bytes mailbox;    /* that a message was deleted from */
+    struct ph_time_range range; /* of its deletion */
 };
+
+static bool has_argument(const struct ph_operation *op, const char *key)
+{
+    return json_object_get(op->request->arguments, key) != NULL;
+}
+
+/* An empty value is an error, so that an unset shell variable does not widen the selection. */
+static int read_selection(struct ph_operation *op, struct search *search)
+{
+    static const char *const keys[] = {"since", "until", "mailbox"};
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (has_argument(op, keys[i]) &&
+            json_string_length(json_object_get(op->request->arguments, keys[i])) == 0) {
+            return ph_fail(op->err, PH_EINVALID, "%s: expected a value, found an empty text", keys[i]);
+        }
+    }
+    int result = ph_search_read_mailbox(op, &search->mailbox);
+    result = result == PH_OK ? ph_op_time_range(op, &search->range) : result;
+    return result == PH_OK && search->range.since_us >= search->range.until_us
+               ? ph_fail(op->err, PH_EINVALID, "since: expected a time before that of until")
+               : result;
+}
+
+static bool is_selected(const struct ph_vault_item *item, const void *ctx)
+{
+    const struct search *search = ctx;
+    const uint64_t deleted_us = item->deleted_ms > 0 ? (uint64_t)item->deleted_ms * 1000 : 0;
+    return deleted_us >= search->range.since_us && deleted_us < search->range.until_us &&
+           ph_search_is_in_mailbox(search->mailbox, item->mailbox);
+}
 
 static bool has_text(struct ph_bytes where, struct ph_bytes text)
 {
@@ -70,7 +103,8 @@ static int each_item(const struct ph_vault_item *item, void *ctx)
 {
     const struct search *search = ctx;
     char id[PH_UUID_TEXT_LEN + 1];
-    if (!has_text(item->from, search->text) && !has_text(item->subject, search->text)) {
+    if (!is_selected(item, search) ||
+        (!has_text(item->from, search->text) && !has_text(item->subject, search->text))) {
         return PH_OK;
     }
     ph_uuid_format(&item->id, id);
@@ -91,6 +125,7 @@ int ph_op_deleted_list(struct ph_operation *op)
     if (result == PH_OK) {
         result = ph_op_text_or(op, "text", PH_BYTES(""), &search.text);
     }
+    result = result == PH_OK ? read_selection(op, &search) : result;
     return result == PH_OK ? ph_vault_list(op->admin->mailboxes, user, each_item, &search, op->err) : result;
 }
 
@@ -113,7 +148,36 @@ static int take_origins(struct ph_operation *op, size_t count, struct ph_bytes *
     return PH_OK;
 }
 
-int ph_op_deleted_restore(struct ph_operation *op)
+static void report_restored(struct ph_operation *op, size_t restored, size_t count)
+{
+    const struct ph_op_progress progress = {
+        .done = restored, .of = count, .figures = json_pack("{s:I}", "restored", (json_int_t)restored)};
+    ph_op_arrived(op, &progress);
+}
+
+static int restore_selected(struct ph_operation *op)
+{
+    struct ph_bytes user;
+    struct ph_bytes to = {0};
+    struct search search = {.op = op};
+    size_t restored = 0;
+    int result = ph_op_user(op, &user);
+    result = result == PH_OK ? read_selection(op, &search) : result;
+    result = result == PH_OK ? ph_op_mailbox_name(op, "into", "", &to) : result;
+    if (result != PH_OK || op->is_rehearsal) {
+        return result;
+    }
+    result = ph_vault_restore_if(op->admin->mailboxes, op->request->by, user, is_selected, &search, to,
+                                 &restored, op->err);
+    if (result == PH_OK) {
+        report_restored(op, restored, restored);
+    }
+    json_object_set_new(op->result, "restored", json_integer((json_int_t)restored));
+    return result == PH_OK && restored == 0 ? ph_fail(op->err, PH_ENOTFOUND, "no deleted message matches")
+                                            : result;
+}
+
+static int restore_by_ids(struct ph_operation *op)
 {
     struct ph_bytes user;
     struct ph_bytes to = {0};
@@ -123,7 +187,7 @@ int ph_op_deleted_restore(struct ph_operation *op)
     size_t restored = 0;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
-        result = ph_op_mailbox_name(op, "mailbox", "", &to);
+        result = ph_op_mailbox_name(op, has_argument(op, "into") ? "into" : "mailbox", "", &to);
     }
     if (result == PH_OK) {
         result = ph_op_ids(op, "id", IDS_MAX, &ids, &count);
@@ -137,9 +201,7 @@ int ph_op_deleted_restore(struct ph_operation *op)
     result = ph_vault_restore(op->admin->mailboxes, op->request->by, user, ids, origins, count, to, &restored,
                               op->err);
     if (result == PH_OK) {
-        const struct ph_op_progress progress = {
-            .done = restored, .of = count, .figures = json_pack("{s:I}", "restored", (json_int_t)restored)};
-        ph_op_arrived(op, &progress);
+        report_restored(op, restored, count);
     }
     if (result == PH_OK && restored < count) {
         result = ph_fail(op->err, PH_ENOTFOUND, "%zu of %zu messages are no longer in the vault",
@@ -147,6 +209,19 @@ int ph_op_deleted_restore(struct ph_operation *op)
     }
     json_object_set_new(op->result, "restored", json_integer((json_int_t)restored));
     return result;
+}
+
+int ph_op_deleted_restore(struct ph_operation *op)
+{
+    const bool has_ids = has_argument(op, "id");
+    if (has_ids == has_argument(op, "since") || (has_ids && has_argument(op, "until"))) {
+        return ph_fail(op->err, PH_EINVALID, "deleted restore: expected either message ids or --since");
+    }
+    if (has_ids && has_argument(op, "mailbox") && has_argument(op, "into")) {
+        return ph_fail(op->err, PH_EINVALID,
+                       "deleted restore: with ids, --mailbox is the same as --into; give only one");
+    }
+    return has_ids ? restore_by_ids(op) : restore_selected(op);
 }
 
 /* ---- Purging ---- */

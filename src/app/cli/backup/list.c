@@ -6,6 +6,7 @@
 
 #include "app/cli/backup/backup.h"
 #include "app/cli/output/output.h"
+#include "app/cli/output/readable.h"
 #include "app/cli/output/terminal.h"
 #include "base/json.h"
 #include "base/plural.h"
@@ -73,8 +74,9 @@ void ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
     {
         if (json_is_integer(value)) {
             char label[PH_OUTPUT_LABEL_BYTES];
-            printf("%-13s %lld\n", isatty(STDOUT_FILENO) != 0 ? ph_output_label(name, label) : name,
-                   json_integer_value(value));
+            const bool is_terminal = isatty(STDOUT_FILENO) != 0;
+            printf("%-13s %lld%s\n", is_terminal ? ph_output_label(name, label) : name,
+                   json_integer_value(value), is_terminal ? ph_readable_suffix(name, value).text : "");
         } else if (strcmp(name, "generation") == 0) {
             printf("%-13s %s\n", name, ph_json_text_or_empty(figures, name));
         }

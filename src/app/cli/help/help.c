@@ -3,6 +3,7 @@
 
 #include <sys/ioctl.h>
 
+#include "app/cli/alias.h"
 #include "app/cli/output/terminal.h"
 
 enum { PIPE_WIDTH = 80, WIDTH_MIN = 40, WIDTH_MAX = 120 };
@@ -89,8 +90,9 @@ static void print_option(const struct page *page, const struct ph_op_declaration
     }
     used += info->value == NULL ? 0 : fprintf(page->out, " %s", info->value);
     struct ph_buf text = PH_BUF(SIZE_MAX / 2);
-    ph_buf_printf(&text, "%s%s", ph_help_option_text(command, option),
-                  ph_cli_requires(command, option) ? "; required" : "");
+    const char *alias = command == NULL ? NULL : ph_cli_alias_of(command, option);
+    ph_buf_printf(&text, "%s%s%s%s", ph_help_option_text(command, option), alias == NULL ? "" : "; also ",
+                  alias == NULL ? "" : alias, ph_cli_requires(command, option) ? "; required" : "");
     print_beside(page, used, OPTION_INDENT, ph_buf_cstr(&text));
     ph_buf_fini(&text);
 }
@@ -180,7 +182,9 @@ void ph_help_print(FILE *out, unsigned width, const struct ph_cli_call *call)
         print_entry(&page, &ph_cli_commands[i]);
     }
     print_options(&page, NULL);
-    print_paragraph(&page, "Run `posthouse help COMMAND` for details, or see posthouse(1).");
+    print_paragraph(
+        &page,
+        "Run `posthouse attention` to see whether all is well. Run `posthouse help COMMAND` for details, or see posthouse(1).");
 }
 
 void ph_help_print_mistake(FILE *out, unsigned width, const struct ph_cli_call *call,

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "app/cli/output/largest.h"
 #include "app/cli/output/output_account.h"
 #include "app/cli/output/output_overview.h"
 #include "app/cli/output/output_queue.h"
@@ -12,6 +13,7 @@
 #include "app/cli/output/output_sieve.h"
 #include "app/cli/output/output_status.h"
 #include "app/cli/output/output_trace.h"
+#include "app/cli/output/readable.h"
 #include "app/cli/output/terminal.h"
 #include "base/json.h"
 #include "base/plural.h"
@@ -35,6 +37,7 @@ void ph_output_begin(struct ph_output *output, const struct ph_cli_call *call, F
         .is_mailq = is_for_people && is_queue,
     };
     output->rows = output->is_table ? json_array() : NULL;
+    output->largest = ph_cli_has(call, PH_CLI_LARGEST) ? json_array() : NULL;
 }
 
 static bool is_json(const struct ph_output *output)
@@ -151,6 +154,10 @@ static int print_item(void *ctx, json_t *item, struct ph_error *err)
         return print_progress(output, progress);
     }
     clear_progress(output);
+    if (output->largest != NULL) {
+        ph_largest_add(output->largest, ph_largest_count(output->call), item);
+        return PH_OK;
+    }
     if (output->is_table) {
         json_t *row = json_copy(item);
         reword_event(row);
@@ -171,6 +178,17 @@ static int print_item(void *ctx, json_t *item, struct ph_error *err)
     return ferror(output->out) == 0
                ? PH_OK
                : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot write to standard output");
+}
+
+/* After a failure, the largest items so far would mislead. */
+static void print_largest(struct ph_output *output, bool is_complete)
+{
+    json_t *items = output->largest;
+    output->largest = NULL;
+    for (size_t i = 0; is_complete && i < json_array_size(items); i++) {
+        (void)print_item(output, json_array_get(items, i), &(struct ph_error){0});
+    }
+    json_decref(items);
 }
 
 /* Characters, as far as a terminal is concerned: octets that do not continue one in UTF-8. */
@@ -202,7 +220,19 @@ static void write_title(struct ph_bytes key, char out[PH_OUTPUT_LABEL_BYTES])
     }
 }
 
-void ph_output_table(FILE *out, const char *keys, const json_t *rows)
+static const char *table_cell(const json_t *item, struct ph_bytes column, bool is_readable,
+                              struct ph_readable *space)
+{
+    uint64_t bytes = 0;
+    if (is_readable &&
+        ph_readable_is_size(column, json_object_getn(item, (const char *)column.ptr, column.len), &bytes)) {
+        *space = ph_readable_size(bytes);
+        return space->text;
+    }
+    return cell(item, column, space->text);
+}
+
+static void print_table(FILE *out, const char *keys, const json_t *rows, bool is_readable)
 {
     enum { COLUMNS_MAX = 16 };
     struct ph_bytes names[COLUMNS_MAX];
@@ -212,17 +242,18 @@ void ph_output_table(FILE *out, const char *keys, const json_t *rows)
     struct ph_bytes rest = ph_bytes_str(keys);
     while (rest.len > 0 && columns < COLUMNS_MAX) {
         names[columns] = ph_bytes_next_word(&rest);
-        write_title(names[columns], titles[columns]);
+        const struct ph_readable heading = ph_readable_heading(names[columns]);
+        write_title(is_readable ? ph_bytes_str(heading.text) : names[columns], titles[columns]);
         widths[columns] = width_of(titles[columns]);
         columns++;
     }
     size_t index = 0;
     const json_t *item = NULL;
-    char number[24];
+    struct ph_readable space;
     json_array_foreach(rows, index, item)
     {
         for (size_t i = 0; i < columns; i++) {
-            int width = width_of(cell(item, names[i], number));
+            int width = width_of(table_cell(item, names[i], is_readable, &space));
             widths[i] = width > widths[i] ? width : widths[i];
         }
     }
@@ -233,10 +264,20 @@ void ph_output_table(FILE *out, const char *keys, const json_t *rows)
     json_array_foreach(rows, index, item)
     {
         for (size_t i = 0; i < columns; i++) {
-            print_padded(out, cell(item, names[i], number), widths[i], i + 1 == columns);
+            print_padded(out, table_cell(item, names[i], is_readable, &space), widths[i], i + 1 == columns);
         }
         fputc('\n', out);
     }
+}
+
+void ph_output_table(FILE *out, const char *keys, const json_t *rows)
+{
+    print_table(out, keys, rows, false);
+}
+
+void ph_output_readable_table(FILE *out, const char *keys, const json_t *rows)
+{
+    print_table(out, keys, rows, true);
 }
 
 /* ---- Octets ---- */
@@ -308,7 +349,8 @@ static void print_result(const struct ph_output *output, const json_t *result)
             ph_terminal_printf(output->out, "%s%s", i == 0 ? "" : " ",
                                json_string_value(json_array_get(value, i)));
         }
-        ph_terminal_printf(output->out, "%s\n", cell(result, ph_bytes_str(name), number));
+        ph_terminal_printf(output->out, "%s%s\n", cell(result, ph_bytes_str(name), number),
+                           output->is_terminal && is_named ? ph_readable_suffix(name, value).text : "");
     }
 }
 
@@ -348,13 +390,14 @@ void ph_output_end(struct ph_output *output, const json_t *result)
 {
     enum ph_cli_output kind = output->call->command->output;
     clear_progress(output);
+    print_largest(output, result != NULL);
     if (is_list_of(output->call->command) && is_json(output)) {
         fputs(output->count > 0 ? "\n]\n" : result != NULL ? "[]\n" : "", output->out);
     } else if (output->is_table && json_array_size(output->rows) > 0) {
         const struct ph_op_declaration *command = output->call->command;
         struct ph_buf columns = PH_BUF(SIZE_MAX);
         ph_buf_printf(&columns, "%s%s", command->columns, command->shows_author ? " author" : "");
-        ph_output_table(output->out, ph_buf_cstr(&columns), output->rows);
+        ph_output_readable_table(output->out, ph_buf_cstr(&columns), output->rows);
         ph_buf_fini(&columns);
     } else if (result != NULL && is_json(output) && kind != PH_CLI_OUTPUT_OCTETS) {
         json_dumpf(result, output->out, JSON_INDENT(2) | json_flags(output));
@@ -376,7 +419,7 @@ void ph_output_end(struct ph_output *output, const json_t *result)
     } else if (result != NULL && kind == PH_CLI_OUTPUT_TRACE) {
         ph_output_sieve_trace(output->out, result);
     } else if (result != NULL && (kind == PH_CLI_OUTPUT_ACCOUNT || kind == PH_CLI_OUTPUT_REMOVED)) {
-        ph_output_account(output->out, result,
+        ph_output_account(output->out, output->is_terminal, result,
                           kind == PH_CLI_OUTPUT_REMOVED ? "Removed from the account:\n" : "");
     } else if (result != NULL && kind == PH_CLI_OUTPUT_STATUS) {
         print_status(output, result);

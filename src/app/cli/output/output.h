@@ -16,6 +16,7 @@ struct ph_output {
     bool is_table; /* a list for people: held until the widths are known */
     bool is_mailq; /* the queue, on a terminal */
     json_t *rows;
+    json_t *largest; /* with --largest: the items that are printed at the end */
     size_t count;
     bool has_progress; /* a line of it stands on the terminal */
 };
@@ -27,6 +28,8 @@ void ph_output_end(struct ph_output *output, const json_t *result);
 
 /* Prints the members KEYS (separated by spaces) of each object in ROWS, in aligned columns under a heading. */
 void ph_output_table(FILE *out, const char *keys, const json_t *rows);
+/* The same with the headings and sizes of app/cli/output/readable.h. */
+void ph_output_readable_table(FILE *out, const char *keys, const json_t *rows);
 
 /* Returns the member NAME as a terminal shows it, with "bytes" for "octets". The result may be in SPACE. */
 enum { PH_OUTPUT_LABEL_BYTES = 48 };

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "app/cli/output/output.h"
+#include "app/cli/output/readable.h"
 #include "app/cli/output/terminal.h"
 
 static void print_scalar(FILE *out, const json_t *value)
@@ -16,14 +18,18 @@ static void print_scalar(FILE *out, const json_t *value)
     }
 }
 
-static void print_line(FILE *out, const char *name, json_t *value)
+static void print_line(FILE *out, bool is_terminal, const char *name, json_t *value)
 {
     const char *before = "";
-    fprintf(out, "%-13s ", name);
+    char label[PH_OUTPUT_LABEL_BYTES];
+    fprintf(out, "%-13s ", is_terminal ? ph_output_label(name, label) : name);
     print_scalar(out, value);
+    fputs(is_terminal ? ph_readable_suffix(name, value).text : "", out);
     for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at)) {
-        ph_terminal_printf(out, "%s%s: ", before, json_object_iter_key(at));
+        const char *key = json_object_iter_key(at);
+        ph_terminal_printf(out, "%s%s: ", before, is_terminal ? ph_output_label(key, label) : key);
         print_scalar(out, json_object_iter_value(at));
+        fputs(is_terminal ? ph_readable_suffix(key, json_object_iter_value(at)).text : "", out);
         before = ", ";
     }
     fputc('\n', out);
@@ -36,12 +42,12 @@ static void print_stopped_redirects(FILE *out, const json_t *redirects)
     for (size_t i = 0; i < json_array_size(redirects); i++) {
         json_t *redirect = json_copy(json_array_get(redirects, i));
         json_object_del(redirect, "active");
-        print_line(out, "redirects", redirect);
+        print_line(out, false, "redirects", redirect);
         json_decref(redirect);
     }
 }
 
-void ph_output_account(FILE *out, const json_t *result, const char *heading)
+void ph_output_account(FILE *out, bool is_terminal, const json_t *result, const char *heading)
 {
     const char *notice = json_string_value(json_object_get(result, "notice"));
     json_t *held = json_object_get(result, "held_messages");
@@ -65,7 +71,7 @@ void ph_output_account(FILE *out, const json_t *result, const char *heading)
         for (size_t i = 0; i < count; i++) {
             fputs(heading, out);
             heading = "";
-            print_line(out, name, json_is_array(value) ? json_array_get(value, i) : value);
+            print_line(out, is_terminal, name, json_is_array(value) ? json_array_get(value, i) : value);
         }
     }
     if (json_array_size(stopped) > 0) {
@@ -73,10 +79,10 @@ void ph_output_account(FILE *out, const json_t *result, const char *heading)
     }
     for (size_t i = 0; i < json_array_size(replies); i++) {
         fputs(i == 0 ? "Automatic replies and their scripts are kept but turned off:\n" : "", out);
-        print_line(out, "auto_replies", json_array_get(replies, i));
+        print_line(out, false, "auto_replies", json_array_get(replies, i));
     }
     if (held != NULL) {
         fputs("Kept in the outbound queue until `queue delete` or `queue release`:\n", out);
-        print_line(out, "held_messages", held);
+        print_line(out, false, "held_messages", held);
     }
 }

@@ -3,11 +3,12 @@
 #ifndef PH_APP_CLI_OUTPUT_ACCOUNT_H
 #define PH_APP_CLI_OUTPUT_ACCOUNT_H
 
+#include <stdbool.h>
 #include <stdio.h>
 
 #include <jansson.h>
 
 /* HEADING comes before the first value, if there is one. */
-void ph_output_account(FILE *out, const json_t *result, const char *heading);
+void ph_output_account(FILE *out, bool is_terminal, const json_t *result, const char *heading);
 
 #endif

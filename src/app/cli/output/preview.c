@@ -41,7 +41,7 @@ static void print_preview(const struct ph_cli_call *call, const struct preview *
     const char *notice = json_string_value(json_object_get(result, "notice"));
     const char *warning = json_string_value(json_object_get(result, "warning"));
     if (preview->mailboxes > 0) {
-        ph_output_table(stderr, call->command->columns, preview->rows);
+        ph_output_readable_table(stderr, call->command->columns, preview->rows);
     }
     if (notice == NULL) {
         print_totals(preview, result);

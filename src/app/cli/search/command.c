@@ -17,7 +17,8 @@
 #include "base/rfc3339.h"
 
 static const enum ph_cli_option criteria_options[] = {
-    PH_CLI_MESSAGE_ID, PH_CLI_FROM, PH_CLI_TO, PH_CLI_SUBJECT, PH_CLI_TEXT, PH_CLI_SINCE, PH_CLI_UNTIL};
+    PH_CLI_MESSAGE_ID, PH_CLI_FROM,  PH_CLI_TO,     PH_CLI_SUBJECT, PH_CLI_TEXT,
+    PH_CLI_SINCE,      PH_CLI_UNTIL, PH_CLI_LARGER, PH_CLI_SMALLER, PH_CLI_MAILBOX};
 
 struct command {
     struct ph_search_run run;
@@ -49,7 +50,8 @@ static int check_usage(const struct ph_cli_call *call, struct ph_error *err)
     if (ph_cli_has(call, PH_CLI_DELETE) && !has_criterion) {
         return ph_fail(
             err, PH_EINVALID,
-            "search: --delete needs --message-id, --from, --to, --subject, --text, --since or --until");
+            "search: --delete needs --message-id, --from, --to, --subject, --text, --since, --until, --larger, "
+            "--smaller or --mailbox");
     }
     if (ph_cli_has(call, PH_CLI_DRY_RUN) &&
         (!ph_cli_has(call, PH_CLI_DELETE) || ph_cli_has(call, PH_CLI_EXPORT))) {

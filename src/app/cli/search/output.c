@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "app/cli/output/readable.h"
 #include "app/cli/output/terminal.h"
 #include "app/cli/search/search.h"
 #include "base/plural.h"
@@ -52,7 +53,15 @@ static void print_match(const struct ph_search_run *run, const json_t *item)
     print_member(stdout, item, "id", "\t");
     print_member(stdout, item, "date", "\t");
     print_member(stdout, item, "from", "\t");
-    print_member(stdout, item, "subject", "\n");
+    print_member(stdout, item, "subject", "");
+    const uint64_t bytes = (uint64_t)json_integer_value(json_object_get(item, "bytes"));
+    if (!ph_cli_has(run->call, PH_CLI_LARGER) && !ph_cli_has(run->call, PH_CLI_SMALLER)) {
+        putchar('\n');
+    } else if (isatty(STDOUT_FILENO) != 0) {
+        printf("\t%s\n", ph_readable_size(bytes).text);
+    } else {
+        printf("\t%" PRIu64 "\n", bytes);
+    }
 }
 
 int ph_search_print_items(struct ph_search_run *run, const json_t *items, struct ph_error *err)
