@@ -1,20 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""rspamd and OpenDKIM as milters, and the training of rspamd. Both ask only the test's name server."""
+"""rspamd, OpenDKIM and MIMEDefang as milters, and the training of rspamd. They ask only the test's name server."""
 
 import contextlib
+import email.message
+import email.policy
 import http.server
 import json
+import pathlib
+import shutil
 import socket
 import subprocess
+import tempfile
+import textwrap
 import threading
 import urllib.request
 
 import pytest
+import yaml
 from folders import imap, messages_in, transfer
 from incoming import STRANGER, connection, receive
 from sending import PASSWORD, USER, inbox, letter, submit
 
+from support.documents import fenced_blocks, section
 from support.jmap import Jmap
+from support.posthouse import ROOT
 from support.process import WITH_US, end, program, run, until
 from support.self_service import Page
 from support.zones import signatures
@@ -88,6 +97,54 @@ def test_rspamd_rejects_files_into_junk_and_learns(rspamd, make_server, dns):
     until(lambda: server.events("trained") or server.events("training-failed"), 240)
     assert server.events("training-failed") == []
     assert learned() == 1
+
+
+def footer_block(language):
+    steps = section(ROOT / "docs/tasks/footer.md", "Set-up")
+    (block,) = fenced_blocks(textwrap.dedent("\n".join(line for line in steps.split("\n") if line.startswith("   "))), language)
+    return block
+
+
+@pytest.fixture
+def mimedefang(start_daemon):
+    """Runs the two programs of Debian's units, with the filter and the socket of the manual."""
+    with tempfile.TemporaryDirectory(prefix="mimedefang-") as name:
+        spool = pathlib.Path(name)
+        (spool / "filter").write_text(footer_block("perl"))
+        for path in (spool, spool / "filter"):
+            shutil.chown(path, "defang", "defang")
+        common = ["-D", "-U", "defang", "-z", spool]
+        start_daemon("mimedefang-multiplexor", *common, "-F", spool / "filter", "-s", spool / "socket", "-m", 1, "-x", 1, ports=[])
+        until((spool / "socket").exists)
+        start_daemon("mimedefang", *common, "-m", spool / "socket", "-p", footer_block("sh").strip().removeprefix("SOCKET="), ports=[8892])
+        yield
+
+
+def test_the_footer_recipe(mimedefang, make_sender, make_sink, dns):
+    sink = make_sink()
+    server = make_sender(relay=sink.address, dns=dns, **yaml.safe_load(footer_block("yaml")))
+    server.cli("dkim", "generate", "example.org", "--algorithm", "ed25519")
+    [key] = json.loads(server.cli("--json", "dkim", "list").stdout)
+    rich = email.message.EmailMessage(email.policy.SMTP)
+    rich["From"], rich["Subject"] = USER, "rich"
+    rich.set_content("Grüße", cte="base64")
+    rich.add_alternative("<html><body>Grüße</body></html>", subtype="html", cte="quoted-printable")
+    rich.add_attachment("notes", filename="notes.txt")
+    signed = (f'From: {USER}\r\nSubject: signed\r\nMIME-Version: 1.0\r\nContent-Type: multipart/signed; boundary="b"\r\n\r\n'
+              "--b\r\nContent-Type: text/plain\r\n\r\nHello.\r\n"
+              "--b\r\nContent-Type: application/pgp-signature\r\n\r\nx\r\n--b--\r\n").encode()  # fmt: skip
+    for message in (letter("plain"), rich.as_bytes(), signed):
+        submit(server, ["bob@example.net"], message)
+    sent = {}
+    for one in sink.wait(3):
+        assert len(signatures(one.data[one.data.index(b"DKIM-Signature:") :], lambda _: key["value"])) == 1
+        parsed = email.message_from_bytes(one.data, policy=email.policy.default)
+        sent[parsed["Subject"]] = [" ".join(part.get_content().split()) for part in parsed.walk() if part.get_content_maintype() == "text"]
+    footer = "Example Ltd, registered in England, number 01234567"
+    assert sent == {"plain": [f"Hello. {footer}"], "signed": ["Hello."],
+                    "rich": [f"Grüße {footer}", f"<html><body>Grüße<p>{footer}</p> </body></html>", "notes"]}  # fmt: skip
+    receive(server, [USER])
+    assert footer.encode() not in inbox(server)[0]
 
 
 def test_opendkim_signs_and_verifies(start_daemon, make_sender, make_sink, dns, tmp_path):
