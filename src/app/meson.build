@@ -29,6 +29,9 @@ sources = files(
   'cli/output/preview.c',
   'cli/output/progress.c',
   'cli/output/terminal.c',
+  'cli/provision/apply.c',
+  'cli/provision/dump.c',
+  'cli/provision/yaml_tree.c',
   'cli/restore/command.c',
   'cli/restore/copy.c',
   'cli/restore/key.c',
@@ -159,4 +162,4 @@ unit_tests = files(
   'server/sandbox_test.c',
   'storage/residency_test.c',
 )
-fuzzers = files('cli/fuzz_operator_text.c', 'storage/fuzz_site.c')
+fuzzers = files('cli/fuzz_operator_text.c', 'cli/provision/fuzz_yaml_tree.c', 'storage/fuzz_site.c')

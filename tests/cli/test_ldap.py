@@ -104,6 +104,16 @@ def show(server, user):
         return admin.ask("user show", {"user": user})["result"]
 
 
+def test_provisioning_leaves_directory_users_alone(slapd, serve):
+    person(slapd, "bob")
+    server = serve()
+    assert login(server, BOB) == 0
+    assert list(server.json("dump")["users"]) == [USER]
+    assert server.json("apply", "-", "--prune", stdin=b"domains: [example.org]\nusers: {}\n")["unlisted_users"] == [USER]
+    assert login(server, BOB) == 0
+    assert b"comes from the LDAP directory" in server.cli("apply", "-", stdin=f"users: [{BOB}]".encode(), check=False).stderr
+
+
 def test_recipients_logins_and_attributes(slapd, serve):
     dn = person(slapd, "bob", mail=["Bob@Example.ORG", "second@example.org"], mailAlternateAddress="sales@example.org",
                 displayName="Bob Müller", mailQuota="1.5 MB")

@@ -16,7 +16,7 @@ SETS_UP = {
     "sender block": ["a@example.net"], "sender allow": ["a@example.net"], "forwarding allow": ["example.net"],
     "policy set": ["all", "spam", "tag"], "route add": ["example.net", "example.com"], "relay-recipient add": ["a@example.net"],
     "quota set": ["all", "--messages", "5"], "certificate renew": [], "import": [USER, "{files}/mbox", "--format", "mbox"],
-    "user import": ["{files}/passwd"], "alias import": ["{files}/aliases"],
+    "user import": ["{files}/passwd"], "alias import": ["{files}/aliases"], "apply": ["{files}/site.yaml"],
 }  # fmt: skip
 NOT_WALKED = {"serve", "init", "restore", "key generate"}
 # `sendmail` leaves the mail in its spool, and `schema upgrade` has nothing to do.
@@ -32,7 +32,7 @@ READERS = [
     ["backup", "{files}/backup"], ["check"], ["check", "--repair"], ["recompute-quotas"], ["user", "list"], ["user", "export"],
     ["export", *ARGUMENTS["export"]], ["schema", "check"], ["status"], ["task", "list"], ["dns", "example.org"],
     ["store", "migrate", *ARGUMENTS["store migrate"]], ["store", "migrate", *ARGUMENTS["store migrate"], "--accept-incomplete"],
-    *([*name.split(), *SETS_UP[name], "--dry-run"] for name in ("import", "user import", "alias import")),
+    *([*name.split(), *SETS_UP[name], "--dry-run"] for name in ("import", "user import", "alias import", "apply")),
 ]  # fmt: skip
 
 
@@ -50,6 +50,7 @@ class Site(Store):
         (self.files / "mbox").write_text("From a@example.net Thu Jan  1 00:00:00 2026\nSubject: x\n\ntext\n")
         (self.files / "passwd").write_text(f"{USER}:{{PLAIN}}{PASSWORD}\n")
         (self.files / "aliases").write_text(f"info@example.org {USER}\n")
+        (self.files / "site.yaml").write_text("domains: [example.org]\n")
         (self.files / "target.yaml").write_text(json.dumps(self.config | {"data_dir": str(self.files / "target")}))
 
     def run(self, *words):

@@ -92,7 +92,7 @@ def grant_and_revoke(site):
         ("token", "revoke", "ci"), ("app-password", "revoke", ANN, "phone"), ("admin", "remove", ANN),
         ("admin", "add", FAY, "--role", "auditor"), ("send-as", "revoke", FAY, ANN), ("mailbox", "revoke", FAY, "Plans", ANN, "rw"),
         ("mailbox", "grant", FAY, "Plans", "--", f"-{EVE}", "r"), ("alias", "remove", FAY, "spy@example.net", "--type", "forward"),
-        ("alias", "remove", f"sales@{DOMAIN}", ANN), ("user", "remove", BOB), ("user", "leave", CY), ("user", "lockdown", DEE),
+        ("alias", "remove", f"sales@{DOMAIN}", ANN), ("user", "remove", BOB, "--yes"), ("user", "leave", CY), ("user", "lockdown", DEE),
         ("second-factor", "oidc", FAY), ("user", "set", EVE, "--protocols", "imap"), ("domain", "remove", "gone.example"),
         ("domain", "suspend", "late.example"),
     ):
@@ -184,7 +184,7 @@ def pass_names_on(site):
     backup(site)
     for old, new in ((ANN, GUS), (BOB, ANN), (GUS, BOB)):
         site.run("user", "rename", old, new, "--no-alias")
-    site.run("user", "remove", CY)
+    site.run("user", "remove", CY, "--yes")
     site.run("token", "revoke", "ci")
     site.server.user_add(CY, NEW_PASSWORD)
     for user in (ANN, BOB, CY):

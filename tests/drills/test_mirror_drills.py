@@ -86,7 +86,7 @@ def test_the_primary_is_lost_and_its_disk_returns(site):
     copied = alice.checkpoint()
 
     site.cut()
-    old.shell(f"posthouse queue delete {deleted}")
+    old.shell(f"posthouse queue delete {deleted} --yes")
     site.queue(old, "after the cut")
     alice.work()
     alice.check()  # the clients now know UIDs that the mirror has never seen

@@ -230,7 +230,7 @@ class Server:
         self.cli("user", "passwd", user, "--password-stdin", stdin=password.encode() + b"\n")
 
     def user_remove(self, user):
-        self.cli("user", "remove", user)
+        self.cli("user", "remove", user, "--yes")
 
     def alias_add(self, address, target, kind="alias"):
         self.cli("alias", "add", address, target, "--type", kind)

@@ -18,6 +18,7 @@
 #include "account/listing.h"
 #include "account/mapping/alias_target.h"
 #include "account/mapping/james_mappings.h"
+#include "account/mapping/planned.h"
 #include "store/account/mapping.h"
 
 static const struct {
@@ -340,7 +341,13 @@ static int has_forward(struct ph_accounts *accounts, struct ph_bytes source, str
     return result;
 }
 
-static int check_source(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
+static bool is_planned(const struct ph_planned_names *planned, struct ph_bytes name)
+{
+    return planned != NULL && planned->has(planned->ctx, name);
+}
+
+static int check_source(struct ph_accounts *accounts, const struct ph_mapping *mapping,
+                        const struct ph_planned_names *planned, struct ph_error *err)
 {
     struct ph_bytes source = mapping->source;
     struct ph_bytes local;
@@ -352,11 +359,11 @@ static int check_source(struct ph_accounts *accounts, const struct ph_mapping *m
     if (local.len == 0 && mapping->type != PH_MAPPING_ALIAS) {
         return ph_fail(err, PH_EINVALID, "a catch-all address must be an alias");
     }
-    int result = ph_accounts_check_domain(accounts, domain, err);
+    int result = is_planned(planned, domain) ? PH_OK : ph_accounts_check_domain(accounts, domain, err);
     if (result != PH_OK || local.len == 0) {
         return result;
     }
-    result = ph_accounts_check_user(accounts, source, err);
+    result = is_planned(planned, source) ? PH_OK : ph_accounts_check_user(accounts, source, err);
     if (mapping->type == PH_MAPPING_FORWARD) {
         return result;
     }
@@ -368,7 +375,7 @@ static int check_source(struct ph_accounts *accounts, const struct ph_mapping *m
 }
 
 static int check_target(struct ph_accounts *accounts, const struct ph_mapping *mapping,
-                        struct ph_arena *arena, struct ph_error *err)
+                        const struct ph_planned_names *planned, struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_bytes local;
     struct ph_bytes domain;
@@ -382,7 +389,7 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
     if (is_domain(mapping->target) && !is_domain(mapping->source)) {
         return ph_fail(err, PH_EINVALID, "only a domain can be mapped to a domain");
     }
-    int result = ph_accounts_check_domain(accounts, domain, err);
+    int result = is_planned(planned, domain) ? PH_OK : ph_accounts_check_domain(accounts, domain, err);
     if (result == PH_ENOTFOUND) {
         const bool is_address = !is_domain(mapping->target);
         return is_address && accounts->options.can_send
@@ -392,8 +399,9 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
                              is_address ? "; to forward to outside addresses, set outbound.mode" : "");
     }
     if (result == PH_OK && ph_bytes_eq(mapping->source, mapping->target)) {
-        bool keeps_a_copy = false;
-        if (mapping->type == PH_MAPPING_FORWARD) {
+        bool keeps_a_copy =
+            mapping->type == PH_MAPPING_FORWARD && planned != NULL && planned->has_other_target;
+        if (mapping->type == PH_MAPPING_FORWARD && !keeps_a_copy) {
             result = has_forward(accounts, mapping->source, arena, &keeps_a_copy, err);
         }
         if (result == PH_OK && !keeps_a_copy) {
@@ -495,10 +503,10 @@ static int check_new(struct ph_accounts *accounts, const struct ph_mapping *mapp
 {
     int result = canonical_mapping(mapping, arena, out_canonical, err);
     if (result == PH_OK) {
-        result = check_source(accounts, out_canonical, err);
+        result = check_source(accounts, out_canonical, NULL, err);
     }
     if (result == PH_OK) {
-        result = check_target(accounts, out_canonical, arena, err);
+        result = check_target(accounts, out_canonical, NULL, arena, err);
     }
     if (result == PH_OK) {
         result = check_capacity(accounts, out_canonical, arena, err);
@@ -514,6 +522,20 @@ int ph_mapping_check(struct ph_accounts *accounts, const struct ph_mapping *mapp
     const int result = check_new(accounts, mapping, &arena, &canonical, err);
     ph_arena_fini(&arena);
     return result;
+}
+
+int ph_mapping_canonical(const struct ph_mapping *mapping, struct ph_arena *arena,
+                         struct ph_mapping *out_canonical, struct ph_error *err)
+{
+    return canonical_mapping(mapping, arena, out_canonical, err);
+}
+
+int ph_mapping_check_planned(struct ph_accounts *accounts, const struct ph_mapping *canonical,
+                             const struct ph_planned_names *planned, struct ph_arena *arena,
+                             struct ph_error *err)
+{
+    const int result = check_source(accounts, canonical, planned, err);
+    return result == PH_OK ? check_target(accounts, canonical, planned, arena, err) : result;
 }
 
 int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)

@@ -123,6 +123,7 @@
     X(KEEP_NEWER_MAIL, "--keep-newer-mail", 0, NULL, "add the replaced store's newer mail and users")         \
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
       "add users who have no password; they receive mail but cannot log in yet")                              \
+    X(WITH_PASSWORDS, "--with-passwords", 0, NULL, "also write the password hashes")                          \
     X(FORCE, "--force", 0, NULL, "skip the safety checks")                                                    \
     X(CUSTOMER, "--customer", 0, "NAME", "the customer that owns the domain together with others, or none")   \
     X(CHECK, "--check", 0, NULL, "act as a Nagios plugin: start with a summary, and exit with 0, 1, 2 or 3")
@@ -196,6 +197,8 @@ enum ph_cli_kind {
     PH_CLI_KIND_USER_IMPORT,
     PH_CLI_KIND_USER_EXPORT,
     PH_CLI_KIND_ALIAS_IMPORT,
+    PH_CLI_KIND_APPLY,
+    PH_CLI_KIND_DUMP,
     PH_CLI_KIND_SERVE,
     PH_CLI_KIND_MIRROR,
     PH_CLI_KIND_MIRROR_HANDOVER,

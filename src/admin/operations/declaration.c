@@ -14,6 +14,7 @@
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/hold.h"
 #include "admin/operations/policy/rules.h"
+#include "admin/operations/provision/provision.h"
 #include "admin/operations/store/backup.h"
 #include "admin/operations/store/erase.h"
 #include "admin/operations/store/key.h"

@@ -97,6 +97,8 @@ int ph_cli_search(const struct ph_cli_call *call);
 int ph_cli_user_import(const struct ph_cli_call *call);
 int ph_cli_user_export(const struct ph_cli_call *call);
 int ph_cli_alias_import(const struct ph_cli_call *call);
+int ph_cli_apply(const struct ph_cli_call *call);
+int ph_cli_dump(const struct ph_cli_call *call);
 int ph_cli_serve(const struct ph_cli_call *call);
 int ph_cli_mirror_promote(const struct ph_cli_call *call);
 int ph_cli_check_config(const struct ph_cli_call *call);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "app/cli/output/terminal.h"
+#include "app/config/config.h"
 #include "base/mem.h"
 #include "mailauth/key.h"
 
@@ -193,19 +194,38 @@ int ph_input_ask(const char *question, const char *fallback, struct ph_buf *line
     return read_line(line, err);
 }
 
-bool ph_input_will_ask(const struct ph_cli_call *call)
+static bool is_destructive(const struct ph_cli_call *call)
 {
-    if (ph_cli_option_row(call->command, PH_CLI_WITH_USERS) != NULL && !ph_cli_has(call, PH_CLI_WITH_USERS)) {
-        return false;
-    }
-    return call->command->warning != NULL && !ph_cli_has(call, PH_CLI_YES) &&
-           !ph_cli_has(call, PH_CLI_DRY_RUN) && isatty(STDIN_FILENO) != 0;
+    return call->command->warning != NULL && (ph_cli_option_row(call->command, PH_CLI_WITH_USERS) == NULL ||
+                                              ph_cli_has(call, PH_CLI_WITH_USERS));
 }
 
-int ph_input_confirm(const struct ph_cli_call *call, struct ph_error *err)
+enum ph_consent ph_input_consent(const struct ph_cli_call *call)
+{
+    if (ph_cli_has(call, PH_CLI_YES) || ph_cli_has(call, PH_CLI_DRY_RUN)) {
+        return PH_CONSENT_GIVEN;
+    }
+    return isatty(STDIN_FILENO) != 0 ? PH_CONSENT_ASK : PH_CONSENT_MISSING;
+}
+
+int ph_input_require_yes(const struct ph_cli_call *call, const struct ph_config *config, const char *what,
+                         struct ph_error *err)
+{
+    return config->root->compatibility_level >= 3 && ph_input_consent(call) == PH_CONSENT_MISSING
+               ? ph_fail(err, PH_EDENIED,
+                         "%s needs a terminal to ask for confirmation, or --yes; nothing was changed", what)
+               : PH_OK;
+}
+
+bool ph_input_will_ask(const struct ph_cli_call *call)
+{
+    return is_destructive(call) && ph_input_consent(call) == PH_CONSENT_ASK;
+}
+
+int ph_input_confirm(const struct ph_cli_call *call, const struct ph_config *config, struct ph_error *err)
 {
     if (!ph_input_will_ask(call)) {
-        return PH_OK;
+        return is_destructive(call) ? ph_input_require_yes(call, config, call->command->name, err) : PH_OK;
     }
     fprintf(stderr, "%s", call->command->warning);
     for (size_t i = 0; i < call->word_count; i++) {

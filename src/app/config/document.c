@@ -160,8 +160,7 @@ static void begin_empty(struct ph_config_document *document)
     yaml_document_get_node(&document->yaml, root)->start_mark.line = 0;
 }
 
-/* Names a character that pasted text often has, and that libyaml's message does not mention. Returns NULL if LINE has none. */
-static const char *pasting_mistake(const char *line)
+const char *ph_yaml_pasting_mistake(const char *line)
 {
     const char *space = strstr(line, "\xC2\xA0");
     if (line[strspn(line, " ")] == '\t' && strchr("#\r\n", line[strspn(line, " \t")]) == NULL) {
@@ -182,7 +181,7 @@ static void add_pasting_mistake(struct ph_config_document *document, FILE *file)
     const char *mistake = NULL;
     const bool is_at_start = fseek(file, 0, SEEK_SET) == 0;
     for (unsigned number = 1; is_at_start && mistake == NULL && getline(&line, &size, file) > 0; number++) {
-        mistake = pasting_mistake(line);
+        mistake = ph_yaml_pasting_mistake(line);
         if (mistake != NULL) {
             ph_buf_printf(document->problems, "%s:%u: %s\n", document->path, number, mistake);
             document->problem_count++;

@@ -33,6 +33,9 @@ void ph_config_document_override(struct ph_config_document *document, const char
 void ph_config_document_problem(struct ph_config_document *document, int node, const char *key,
                                 const char *fmt, ...) PH_PRINTF(4, 5);
 
+/* Names a character that pasted text often has, and that libyaml's message does not mention. Returns NULL if LINE has none. */
+const char *ph_yaml_pasting_mistake(const char *line);
+
 enum { PH_CONFIG_ROOT_NODE = 1 };
 
 const yaml_node_t *ph_config_node(struct ph_config_document *document, int node);

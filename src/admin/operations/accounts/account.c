@@ -5,6 +5,7 @@
 #include "account/domain_tenure.h"
 #include "account/listing.h"
 #include "admin/account/account_data.h"
+#include "admin/account/forward_author.h"
 #include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
@@ -209,6 +210,8 @@ int ph_op_alias_add(struct ph_operation *op)
     if (result == PH_OK) {
         ph_op_warn(op, ph_op_missing_target_warning(op, &mapping, NULL));
         ph_op_warn_of_isolated_alias(op, &mapping);
+        result = ph_forward_note_author(op->admin->accounts, &mapping, ph_op_author(op->request), &op->arena,
+                                        op->err);
     }
     return result;
 }
@@ -242,6 +245,9 @@ int ph_op_alias_remove(struct ph_operation *op)
     result = result == PH_OK ? ph_mapping_remove(op->admin->accounts, &mapping, op->err) : result;
     if (result == PH_ENOTFOUND) {
         explain_missing(op, &mapping);
+    }
+    if (result == PH_OK) {
+        result = ph_forward_note_author(op->admin->accounts, &mapping, PH_AUTHOR_SITE, &op->arena, op->err);
     }
     if (result == PH_OK && mapping.type != PH_MAPPING_FORWARD &&
         ph_address_canonical(mapping.source, &op->arena, &mapping.source, NULL) == PH_OK) {

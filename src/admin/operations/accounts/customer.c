@@ -163,7 +163,7 @@ static int list_links(struct ph_operation *op, struct ph_bytes domain, json_t *o
 /* ---- domain set --customer ---- */
 
 /* The name of another domain is most likely meant as "the customer of that domain", which it is not. */
-static int check_name(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes name)
+int ph_op_customer_check_name(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes name)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     bool is_valid = name.len > 0 && name.len <= NAME_BYTES_MAX;
@@ -285,7 +285,7 @@ int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain)
     if (result == PH_OK && ph_bytes_eq(c.name, PH_BYTES("none"))) {
         c.name = PH_BYTES("");
     } else if (result == PH_OK) {
-        result = check_name(op, domain, c.name);
+        result = ph_op_customer_check_name(op, domain, c.name);
     }
     result = result == PH_OK ? ph_domain_check_not_moving(accounts, domain, op->err) : result;
     const struct ph_bytes present = ph_customer_name(accounts, domain, &op->arena);

@@ -10,6 +10,9 @@
 
 #include "admin/operations/operations-private.h"
 
+/* Checks that DOMAIN may be given to a customer of this NAME. */
+int ph_op_customer_check_name(struct ph_operation *op, struct ph_bytes domain,
+                              struct ph_bytes name) PH_MUST_USE;
 /* Applies the argument "customer" of `domain set`. */
 int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain) PH_MUST_USE;
 /* Gives the lone DOMAIN to the customer NAME, and the customer's isolation and limits to DOMAIN. */

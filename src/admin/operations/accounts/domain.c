@@ -20,6 +20,11 @@ static const struct {
     [PH_DOMAIN_BYTES_LIMIT] = {"bytes_limit", "total bytes: expected a size such as 500M or 10G, or none"},
 };
 
+const char *ph_op_domain_setting_name(unsigned setting)
+{
+    return settings[setting].member;
+}
+
 /* ---- show, totals ---- */
 
 int ph_op_group_user(struct ph_bytes user, void *ctx)

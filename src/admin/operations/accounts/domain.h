@@ -10,6 +10,9 @@ ph_operation_run ph_op_domain_show, ph_op_domain_totals, ph_op_domain_set, ph_op
 /* domain_rename.c */
 ph_operation_run ph_op_domain_rename;
 
+/* Returns the argument of `domain set` for an enum ph_domain_setting. */
+const char *ph_op_domain_setting_name(unsigned setting);
+
 /* A callback for ph_user_list. CTX is a JSON object with an array for each wanted domain, which gets its users. */
 int ph_op_group_user(struct ph_bytes user, void *ctx);
 

@@ -343,7 +343,9 @@ static int report(struct ph_operation *op, struct user *user)
         return ph_fail(op->err, user->error.code, "%s", user->error.text);
     }
     if (user->error.code != PH_OK) {
-        return ph_op_item(op, ph_op_outcome(user->entry, "failed", user->error.text));
+        json_t *item = ph_op_outcome(user->entry, "failed", user->error.text);
+        json_object_set_new(item, "code", json_integer(user->error.code));
+        return ph_op_item(op, item);
     }
     if (user->kept != NULL) {
         return ph_op_item(

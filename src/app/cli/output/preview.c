@@ -84,7 +84,7 @@ int ph_preview_confirm(const struct ph_cli_call *call, const struct ph_config *c
 {
     const int result =
         call->command->shows_preview && ph_input_will_ask(call) ? show(call, config, err) : PH_OK;
-    return result == PH_OK ? ph_input_confirm(call, err) : result;
+    return result == PH_OK ? ph_input_confirm(call, config, err) : result;
 }
 
 static int ignore_item(void *ctx, json_t *item, struct ph_error *err)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "admin/operations/mail/search.h"
+#include "app/cli/input.h"
 #include "app/cli/output/terminal.h"
 #include "app/cli/search/search.h"
 #include "app/cli/transfer/remote.h"
@@ -56,7 +57,7 @@ static int check_usage(const struct ph_cli_call *call, struct ph_error *err)
         return ph_fail(err, PH_EINVALID,
                        "search: --dry-run needs --delete, and cannot be used with --export");
     }
-    if (will_delete(call) && !ph_cli_has(call, PH_CLI_YES) && isatty(STDIN_FILENO) == 0) {
+    if (will_delete(call) && ph_input_consent(call) == PH_CONSENT_MISSING) {
         return ph_fail(err, PH_EINVALID,
                        "search: --delete needs a terminal to ask for confirmation, or --yes");
     }

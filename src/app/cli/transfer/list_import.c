@@ -175,7 +175,7 @@ int ph_list_import_line(struct ph_list_import *import, const struct ph_list_line
                : flush(import);
 }
 
-static int read_file(const char *path, struct ph_buf *out_text, struct ph_error *err)
+int ph_list_import_read_file(const char *path, struct ph_buf *out_text, struct ph_error *err)
 {
     FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     if (in == NULL) {
@@ -224,7 +224,7 @@ static int run(struct ph_list_import *import,
                int (*read)(struct ph_list_import *import, struct ph_bytes text))
 {
     struct ph_buf text = PH_BUF(0);
-    int result = read_file(import->call->words[0], &text, &import->err);
+    int result = ph_list_import_read_file(import->call->words[0], &text, &import->err);
     if (result == PH_OK) {
         result = read(import, ph_buf_view(&text));
     }

@@ -28,6 +28,9 @@ struct ph_list_import {
 int ph_list_import_run(const struct ph_cli_call *call,
                        int (*read)(struct ph_list_import *import, struct ph_bytes text));
 
+/* Reads PATH, or standard input for "-", as UTF-8 with LF line ends. The caller wipes *OUT_TEXT. */
+int ph_list_import_read_file(const char *path, struct ph_buf *out_text, struct ph_error *err) PH_MUST_USE;
+
 /* Opens the channel unless it is open. */
 int ph_list_import_connect(struct ph_list_import *import) PH_MUST_USE;
 /* Completes NAME with the domain and returns its canonical form. */

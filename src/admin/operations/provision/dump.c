@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `dump`. Every section is listed even if it is empty, so that pruning covers it. Settings without a value are left out. */
+#include "admin/operations/provision/provision-private.h"
+
+#include "admin/account/account_data.h"
+#include "auth/password/user_import.h"
+
+struct dump {
+    struct ph_operation *op;
+    json_t *all_domains;
+    json_t *domains; /* those to list */
+    bool has_site;
+};
+
+/* Takes the reference to VALUE. NAME may be NULL. */
+static int put(const struct dump *dump, const char *section, const char *name, const char *member,
+               json_t *value)
+{
+    return ph_op_item(dump->op,
+                      json_pack("{s:s, s:s*, s:o}", "section", section, "name", name, member, value));
+}
+
+static int add_settings(struct ph_operation *op, enum ph_quota_scope scope, const char *name,
+                        struct ph_provision_settings settings, json_t *out)
+{
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < settings.count; i++) {
+        const struct ph_provision_setting *setting = &settings.items[i];
+        const char *text = NULL;
+        result = ph_provision_setting_read(op, scope, name, setting, &text);
+        if (result == PH_OK && strcmp(text, setting->unset) != 0) {
+            json_object_set_new(out, setting->key,
+                                setting->type == PH_OP_FLAG ? json_true() : ph_op_string(ph_bytes_str(text)));
+        }
+    }
+    return result;
+}
+
+static int put_scope(const struct dump *dump, const char *domain)
+{
+    const enum ph_quota_scope scope = domain == NULL ? PH_QUOTA_GLOBAL : PH_QUOTA_DOMAIN;
+    json_t *value = json_object();
+    int result = add_settings(dump->op, scope, domain == NULL ? "all" : domain,
+                              ph_provision_settings_of(dump->op, scope), value);
+    result = result == PH_OK
+                 ? put(dump, domain == NULL ? "site" : "domains", domain, "value", json_incref(value))
+                 : result;
+    json_decref(value);
+    return result;
+}
+
+static int put_domains(const struct dump *dump)
+{
+    int result = dump->has_site ? put_scope(dump, NULL) : PH_OK;
+    result = result == PH_OK ? put(dump, "domains", NULL, "value", json_object()) : result;
+    for (const char **name = ph_provision_sorted_keys(dump->op, dump->domains);
+         result == PH_OK && *name != NULL; name++) {
+        result = put_scope(dump, *name);
+    }
+    return result;
+}
+
+static int add_access(struct ph_operation *op, const char *user, const struct ph_user_row *row, json_t *out)
+{
+    json_t *grantees = json_object();
+    const int result = ph_provision_read_grantees(op, user, grantees);
+    if (json_object_size(grantees) > 0) {
+        json_t *list = json_array();
+        for (const char **name = ph_provision_sorted_keys(op, grantees); *name != NULL; name++) {
+            json_array_append_new(list, json_string(*name));
+        }
+        json_object_set_new(out, "shared_with", list);
+    } else if (ph_op_flag(op, "with-passwords")) {
+        const struct ph_credential_text text = ph_credential_format(row, &op->arena);
+        json_object_set_new(out, "password", ph_op_string(text.password));
+        if (text.scram.len > 0) {
+            json_object_set_new(out, "scram", ph_op_string(text.scram));
+        }
+    }
+    json_decref(grantees);
+    return result;
+}
+
+static int put_user(const struct dump *dump, const char *user, struct ph_provision_settings settings)
+{
+    struct ph_operation *op = dump->op;
+    struct ph_user_row row = {0};
+    int result = ph_store_user_get(op->admin->db, ph_bytes_str(user), &op->arena, &row, op->err);
+    if (result != PH_OK || ph_provision_is_in_directory(&row)) {
+        return result == PH_ENOTFOUND ? PH_OK : result; /* removed since it was listed */
+    }
+    json_t *value = json_object();
+    result = add_settings(op, PH_QUOTA_USER, user, settings, value);
+    result = result == PH_OK ? add_access(op, user, &row, value) : result;
+    result = result == PH_OK ? put(dump, "users", user, "value", json_incref(value)) : result;
+    json_decref(value);
+    return result;
+}
+
+static int put_users(const struct dump *dump)
+{
+    const struct ph_provision_settings settings = ph_provision_settings_of(dump->op, PH_QUOTA_USER);
+    json_t *users = json_object();
+    int result = ph_provision_read_users(dump->op, dump->domains, users);
+    result = result == PH_OK ? put(dump, "users", NULL, "value", json_object()) : result;
+    for (const char **name = ph_provision_sorted_keys(dump->op, users); result == PH_OK && *name != NULL;
+         name++) {
+        result = put_user(dump, *name, settings);
+    }
+    json_decref(users);
+    return result;
+}
+
+static int put_sources(const struct dump *dump, const char *section, json_t *sources)
+{
+    int result = put(dump, section, NULL, "value", json_object());
+    for (const char **source = ph_provision_sorted_keys(dump->op, sources);
+         result == PH_OK && *source != NULL; source++) {
+        json_t *targets = ph_set_has(dump->domains, ph_provision_domain_of(*source))
+                              ? json_object_get(sources, *source)
+                              : NULL;
+        for (const char **target = ph_provision_sorted_keys(dump->op, targets);
+             result == PH_OK && *target != NULL; target++) {
+            result = ph_json_flag(targets, *target)
+                         ? PH_OK
+                         : put(dump, section, *source, "item", json_string(*target));
+        }
+    }
+    return result;
+}
+
+static int put_mappings(const struct dump *dump)
+{
+    json_t *const types[PH_PROVISION_MAPPING_TYPES] = {json_object(), json_object(), json_object()};
+    int result = ph_provision_read_mappings(dump->op, types);
+    for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
+        result = result == PH_OK ? put_sources(dump, ph_provision_mapping_types[type].section, types[type])
+                                 : result;
+        json_decref(types[type]);
+    }
+    return result;
+}
+
+static int put_rules(const struct dump *dump, const struct ph_rule_type *type)
+{
+    const struct ph_provision_rules rules = ph_provision_read_rules(dump->op, type, dump->all_domains);
+    int result = put(dump, "rules", type->command, "value", json_array());
+    for (const struct ph_provision_rule *rule = rules.items;
+         result == PH_OK && rule < rules.items + rules.count; rule++) {
+        if (rule->author == PH_AUTHOR_USER ||
+            !(rule->domain == NULL ? dump->has_site : ph_set_has(dump->domains, rule->domain))) {
+            continue;
+        }
+        json_t *item = json_object();
+        for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
+            if (type->fields[part].name != NULL) {
+                json_object_set_new(item, type->fields[part].name,
+                                    ph_op_string(ph_bytes_str(rule->names[part])));
+            }
+        }
+        result = put(dump, "rules", type->command, "item", item);
+    }
+    return result;
+}
+
+int ph_op_dump(struct ph_operation *op)
+{
+    const struct dump dump = {op, json_object(), json_object(),
+                              json_object_get(op->request->arguments, "domain") == NULL};
+    struct ph_bytes domain = {0};
+    int result = ph_account_learn_changes(op->admin, op->err);
+    result = result == PH_OK ? ph_provision_read_domains(op, dump.all_domains) : result;
+    result = result == PH_OK && !dump.has_site ? ph_op_domain(op, &domain) : result;
+    if (dump.has_site) {
+        json_object_update(dump.domains, dump.all_domains);
+    } else if (result == PH_OK) {
+        json_object_set_new(dump.domains, ph_arena_strdup(&op->arena, domain), json_true());
+    }
+    result = result == PH_OK ? put_domains(&dump) : result;
+    result = result == PH_OK ? put_users(&dump) : result;
+    result = result == PH_OK ? put_mappings(&dump) : result;
+    result = result == PH_OK ? put(&dump, "rules", NULL, "value", json_object()) : result;
+    for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
+        result = put_rules(&dump, &ph_rule_types[i]);
+    }
+    json_decref(dump.all_domains);
+    json_decref(dump.domains);
+    return result;
+}

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the sections "aliases", "groups" and "forwards". */
+#include "admin/operations/provision/provision-private.h"
+
+#include "account/domain_tenure.h"
+#include "account/mapping/planned.h"
+
+static json_t *arguments_of(unsigned type, const char *source, const char *target)
+{
+    return json_pack("{s:s, s:s, s:s}", "address", source, "target", target, "type",
+                     ph_provision_mapping_types[type].name);
+}
+
+/* ---- Reading the file ---- */
+
+static void read_source(struct ph_provision_plan *plan, unsigned type, const json_t *node, json_t *seen,
+                        json_t *out_sources)
+{
+    struct ph_operation *op = plan->op;
+    const char *key = ph_json_text_or_empty(node, "key");
+    struct ph_mapping written = {ph_bytes_str(key), PH_BYTES(PH_MAPPING_DISCARD), type};
+    struct ph_mapping mapping;
+    if (!ph_provision_check(plan, node, key, ph_mapping_canonical(&written, &op->arena, &mapping, op->err))) {
+        return;
+    }
+    const char *source = ph_arena_strdup(&op->arena, mapping.source);
+    if (!ph_provision_is_first(plan, seen, source, node)) {
+        return;
+    }
+    json_t *list = ph_provision_list(plan, node, key);
+    json_t *targets = json_object();
+    json_object_set_new(out_sources, source, targets);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *item = json_array_get(list, i);
+        written.target = ph_json_bytes(item, "text");
+        if (ph_provision_check(plan, item, ph_json_text(item, "text"),
+                               ph_mapping_canonical(&written, &op->arena, &mapping, op->err))) {
+            json_object_set(targets, ph_arena_strdup(&op->arena, mapping.target), item);
+        }
+    }
+    if (json_object_size(targets) > PH_MAPPING_TARGETS_MAX) {
+        ph_provision_error(plan, node, "%s has more than %d members: use nested groups", source,
+                           PH_MAPPING_TARGETS_MAX);
+    }
+    if (type != PH_MAPPING_FORWARD && json_object_size(targets) > 0) {
+        json_object_set_new(plan->addresses, source, json_integer(ph_json_number(node, "line")));
+    }
+    json_decref(list);
+}
+
+/* Returns an object of sources, each with the nodes of its targets by name; or NULL if the file lacks the section. */
+static json_t *read_section(struct ph_provision_plan *plan, const json_t *root, unsigned type)
+{
+    const char *name = ph_provision_mapping_types[type].section;
+    const json_t *section = ph_node_get(root, name);
+    if (section == NULL) {
+        return NULL;
+    }
+    const json_t *entries = ph_provision_entries(plan, section, name);
+    json_t *sources = json_object();
+    json_t *seen = json_object();
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        read_source(plan, type, json_array_get(entries, i), seen, sources);
+    }
+    json_decref(seen);
+    return sources;
+}
+
+/* ---- Additions ---- */
+
+static bool is_planned(void *ctx, struct ph_bytes name)
+{
+    struct ph_provision_plan *plan = ctx;
+    const char *text = ph_arena_strdup(&plan->op->arena, name);
+    return strchr(text, '@') == NULL ? ph_set_has(plan->domains, text) : ph_provision_has_user(plan, text);
+}
+
+static enum ph_provision_phase phase_of(const struct ph_provision_plan *plan, unsigned type,
+                                        const char *source, const char *target)
+{
+    if (strcmp(source, target) == 0) {
+        return PH_PHASE_KEPT_COPIES;
+    }
+    if (type == PH_MAPPING_FORWARD || ph_set_has(plan->new_shared, target)) {
+        return PH_PHASE_FORWARDS;
+    }
+    return ph_set_has(plan->addresses, target) ? PH_PHASE_NESTED_MAPPINGS : PH_PHASE_MAPPINGS;
+}
+
+/* In a real run, `alias add` itself warns. */
+static void warn_of_missing_target(struct ph_provision_plan *plan, const json_t *node, const char *target)
+{
+    const char *domain = ph_provision_domain_of(target);
+    if (ph_op_flag(plan->op, "dry-run") && target[0] != '@' && ph_provision_has_domain(plan, domain) &&
+        !ph_set_has(plan->users, target) && !ph_set_has(plan->addresses, target) &&
+        (!ph_set_has(plan->stored_domains, domain) ||
+         ph_op_is_missing_target(plan->op, ph_bytes_str(target)))) {
+        ph_provision_warn(plan, node, "no user, alias or group has the address %s", target);
+    }
+}
+
+static void add_targets(struct ph_provision_plan *plan, unsigned type, const char *source, json_t *targets)
+{
+    struct ph_operation *op = plan->op;
+    const struct ph_planned_names planned = {is_planned, plan, json_object_size(targets) > 1};
+    const json_t *stored = json_object_get(plan->stored_mappings[type], source);
+    const char *target = NULL;
+    json_t *node = NULL;
+    json_object_foreach(targets, target, node)
+    {
+        const struct ph_mapping mapping = {ph_bytes_str(source), ph_bytes_str(target), type};
+        if (plan->result == PH_OK && !ph_set_has(stored, target) &&
+            ph_provision_check(
+                plan, node, source,
+                ph_mapping_check_planned(op->admin->accounts, &mapping, &planned, &op->arena, op->err))) {
+            warn_of_missing_target(plan, node, target);
+            (void)ph_provision_step(plan, phase_of(plan, type, source, target), node, "alias add",
+                                    arguments_of(type, source, target));
+        }
+    }
+}
+
+/* ---- Removals ---- */
+
+static bool is_left_by_rename(struct ph_operation *op, unsigned type, const char *source)
+{
+    const struct ph_bytes domain = ph_bytes_str(ph_provision_domain_of(source));
+    const struct ph_domain_rename *rename =
+        ph_domain_last_rename(ph_accounts_states(op->admin->accounts), domain, &op->arena);
+    return type == PH_MAPPING_ALIAS && (ph_provision_has_state(op, PH_ACCOUNT_RENAMED, source) ||
+                                        (rename != NULL && ph_bytes_eq(rename->from, domain)));
+}
+
+/* Returns whether SOURCE loses all its stored targets of this type. */
+static bool prune_targets(struct ph_provision_plan *plan, unsigned type, const char *source,
+                          const json_t *wanted)
+{
+    struct ph_operation *op = plan->op;
+    json_t *stored = json_object_get(plan->stored_mappings[type], source);
+    if (wanted == NULL || !ph_set_has(plan->domains, ph_provision_domain_of(source))) {
+        return stored == NULL;
+    }
+    const json_t *targets = json_object_get(wanted, source);
+    /* `user leave` has made the forward of a closed account, and without it the mail is refused. */
+    if (targets == NULL &&
+        (is_left_by_rename(op, type, source) ||
+         (type == PH_MAPPING_FORWARD && ph_provision_has_state(op, PH_ACCOUNT_CLOSED, source)))) {
+        return stored == NULL;
+    }
+    size_t count = 0;
+    for (const char **target = ph_provision_sorted_keys(op, stored); *target != NULL; target++) {
+        if (!ph_set_has(targets, *target) && !ph_json_flag(stored, *target)) {
+            const bool is_copy = strcmp(source, *target) == 0;
+            (void)ph_provision_step(plan, is_copy ? PH_PHASE_PRUNED_COPIES : PH_PHASE_PRUNED_ADDRESSES, NULL,
+                                    "alias remove", arguments_of(type, source, *target));
+            count++;
+        }
+    }
+    return count == json_object_size(stored);
+}
+
+static void prune(struct ph_provision_plan *plan, json_t *const wanted[PH_PROVISION_MAPPING_TYPES])
+{
+    json_t *sources = json_object();
+    for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
+        json_object_update(sources, plan->stored_mappings[type]);
+    }
+    for (const char **source = ph_provision_sorted_keys(plan->op, sources); *source != NULL; source++) {
+        const bool has_no_alias = prune_targets(plan, PH_MAPPING_ALIAS, *source, wanted[PH_MAPPING_ALIAS]);
+        const bool has_no_member = prune_targets(plan, PH_MAPPING_GROUP, *source, wanted[PH_MAPPING_GROUP]);
+        (void)prune_targets(plan, PH_MAPPING_FORWARD, *source, wanted[PH_MAPPING_FORWARD]);
+        if (has_no_alias && has_no_member && !ph_set_has(plan->addresses, *source) &&
+            !ph_set_has(plan->stored_mappings[PH_MAPPING_FORWARD], *source)) {
+            json_object_set_new(plan->emptied, *source, json_true());
+        }
+    }
+    json_decref(sources);
+}
+
+void ph_provision_plan_mappings(struct ph_provision_plan *plan, const json_t *root)
+{
+    json_t *wanted[PH_PROVISION_MAPPING_TYPES];
+    for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
+        wanted[type] = read_section(plan, root, type);
+    }
+    for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
+        const char *source = NULL;
+        json_t *targets = NULL;
+        json_object_foreach(wanted[type], source, targets)
+        {
+            add_targets(plan, type, source, targets);
+        }
+    }
+    if (plan->prunes) {
+        prune(plan, wanted);
+    }
+    for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
+        json_decref(wanted[type]);
+    }
+}

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of `dump` and `apply plan` share. Names are canonical, and texts are in the operation's arena. */
+#ifndef PH_ADMIN_OPERATIONS_PROVISION_PRIVATE_H
+#define PH_ADMIN_OPERATIONS_PROVISION_PRIVATE_H
+
+#include "admin/operations/declaration.h"
+#include "admin/operations/policy/rules.h"
+#include "admin/operations/provision/provision.h"
+#include "base/array.h"
+
+/* ---- settings.c: the keys of a user, a domain and the site ---- */
+
+struct ph_user_row;
+
+struct ph_provision_setting {
+    const char *key;
+    const char *operation; /* for a flag, the one that sets it */
+    const char *argument;  /* for a flag, the operation that clears it; NULL: none does */
+    enum ph_op_type type;
+    const char *unset; /* the text of a setting that has no value */
+    int source;        /* a kind of account/records.def for a user, else an enum ph_domain_setting; or -1 */
+};
+
+struct ph_provision_settings {
+    struct ph_provision_setting *items;
+    size_t count;
+};
+
+/* The scopes are a user, a domain and the site, whose name is "all". */
+struct ph_provision_settings ph_provision_settings_of(struct ph_operation *op, enum ph_quota_scope scope);
+/* Reads the canonical text of SETTING for NAME, who exists. */
+int ph_provision_setting_read(struct ph_operation *op, enum ph_quota_scope scope, const char *name,
+                              const struct ph_provision_setting *setting, const char **out_text) PH_MUST_USE;
+/* Checks *TEXT, and makes it canonical. */
+int ph_provision_setting_parse(struct ph_operation *op, const char *name,
+                               const struct ph_provision_setting *setting, const char **text) PH_MUST_USE;
+/* Returns 1 or 0 for one of YAML's words for true or false, and -1 for any other text. */
+int ph_provision_boolean(const char *text);
+
+/* ---- site.c: what the store has. A set is a JSON object of which only the keys count ---- */
+
+enum { PH_PROVISION_MAPPING_TYPES = PH_MAPPING_FORWARD + 1 };
+extern const struct ph_provision_mapping_type {
+    const char *section;
+    const char *name;
+} ph_provision_mapping_types[PH_PROVISION_MAPPING_TYPES];
+
+struct ph_provision_rule {
+    const char *names[PH_RULE_PARTS];
+    bool is_of_user[PH_RULE_PARTS]; /* the name is an account's */
+    const char *domain;             /* the local domain that owns it; NULL: the site */
+    enum ph_rule_author author;
+};
+struct ph_provision_rules {
+    struct ph_provision_rule *items;
+    size_t count;
+};
+
+static inline bool ph_set_has(const json_t *set, const char *name)
+{
+    return json_object_get(set, name) != NULL;
+}
+/* Returns the keys of OBJECT in order, followed by NULL. */
+const char **ph_provision_sorted_keys(struct ph_operation *op, json_t *object);
+/* Returns what follows the last "@" of NAME, or NAME itself. */
+const char *ph_provision_domain_of(const char *name);
+
+int ph_provision_read_domains(struct ph_operation *op, json_t *out_set) PH_MUST_USE;
+/* Lists the users of the set DOMAINS. */
+int ph_provision_read_users(struct ph_operation *op, json_t *domains, json_t *out_set) PH_MUST_USE;
+/* Fills an object for each type. A source has an object whose keys are its targets, with true for those that the user has set. */
+int ph_provision_read_mappings(struct ph_operation *op,
+                               json_t *const out[PH_PROVISION_MAPPING_TYPES]) PH_MUST_USE;
+/* Lists the users and groups that `shared-mailbox create` has given USER to, if that is a shared mailbox. */
+int ph_provision_read_grantees(struct ph_operation *op, const char *user, json_t *out_set) PH_MUST_USE;
+/* Returns the sorted rules of TYPE, without those that name a removed account. DOMAINS is the set of local domains. */
+struct ph_provision_rules ph_provision_read_rules(struct ph_operation *op, const struct ph_rule_type *type,
+                                                  const json_t *domains);
+bool ph_provision_has_state(struct ph_operation *op, enum ph_account_state state, const char *name);
+bool ph_provision_is_in_directory(const struct ph_user_row *row);
+
+/* ---- plan*.c ---- */
+
+/* A step needs only those of earlier phases. Additions precede removals, so that a group whose members change is never empty. */
+enum ph_provision_phase {
+    PH_PHASE_DOMAINS,
+    PH_PHASE_USERS,
+    PH_PHASE_LEAVERS,
+    PH_PHASE_MAPPINGS,
+    PH_PHASE_NESTED_MAPPINGS, /* their targets are aliases or groups */
+    PH_PHASE_SHARED_MAILBOXES,
+    PH_PHASE_SETTINGS,
+    PH_PHASE_FORWARDS, /* also the mappings to new shared mailboxes */
+    PH_PHASE_KEPT_COPIES,
+    PH_PHASE_RULES,
+    PH_PHASE_PRUNED_RULES,
+    PH_PHASE_PRUNED_ADDRESSES,
+    PH_PHASE_PRUNED_COPIES, /* a user keeps getting mail until their last forward is gone */
+    PH_PHASE_RESTRICTIONS,  /* isolation, and the limits of new domains, which would refuse earlier steps */
+    PH_PHASE_COUNT
+};
+
+struct ph_provision_plan {
+    struct ph_operation *op;
+    bool prunes;
+    int result; /* the first failure of the store */
+    struct ph_error failure;
+    json_t *notes; /* errors and warnings */
+    json_t *steps[PH_PHASE_COUNT];
+
+    /* What the store has: */
+    json_t *stored_domains;
+    json_t *stored_mappings[PH_PROVISION_MAPPING_TYPES];
+
+    /* What the file has, each name with its line: */
+    bool has_site;
+    json_t *domains;
+    json_t *users;
+    json_t *addresses; /* aliases and groups with a target */
+
+    json_t *new_shared; /* the set of shared mailboxes that steps create */
+    json_t *implied;    /* the set of "MAILBOX\tGRANTEE": the send-as grants of shared mailboxes */
+    json_t *emptied;    /* the set of aliases and groups that pruning removes */
+};
+
+/* NODE gives the line, and may be NULL. */
+void ph_provision_error(struct ph_provision_plan *plan, const json_t *node, const char *format, ...)
+    PH_PRINTF(3, 4);
+void ph_provision_warn(struct ph_provision_plan *plan, const json_t *node, const char *format, ...)
+    PH_PRINTF(3, 4);
+/* Reports whether RESULT is PH_OK. Otherwise the operation's error becomes one of NODE about WHAT, or a failure of the store. */
+bool ph_provision_check(struct ph_provision_plan *plan, const json_t *node, const char *what, int result);
+/* Takes the reference to ARGUMENTS, and returns the step. */
+json_t *ph_provision_step(struct ph_provision_plan *plan, enum ph_provision_phase phase, const json_t *node,
+                          const char *operation, json_t *arguments);
+
+/* These report a node of another form as an error about WHAT, and then return NULL, which is an empty JSON array too. */
+const char *ph_provision_text(struct ph_provision_plan *plan, const json_t *node, const char *what);
+const json_t *ph_provision_entries(struct ph_provision_plan *plan, const json_t *node, const char *what);
+/* Returns a new array of the text nodes in NODE, which is a list, a text with commas, or null. */
+json_t *ph_provision_list(struct ph_provision_plan *plan, const json_t *node, const char *what);
+/* Reports the keys of NODE that are repeated, or that are not among the COUNT of KEYS. */
+void ph_provision_check_keys(struct ph_provision_plan *plan, const json_t *node, const char *what,
+                             const char *const *keys, size_t count);
+/* Adds NAME with the line of NODE to SEEN. Reports an error and returns false if it is there already. */
+bool ph_provision_is_first(struct ph_provision_plan *plan, json_t *seen, const char *name,
+                           const json_t *node);
+/* Reports whether NAME is a user, now or after the steps. */
+bool ph_provision_has_user(struct ph_provision_plan *plan, const char *name);
+bool ph_provision_has_domain(const struct ph_provision_plan *plan, const char *domain);
+
+/* In this order. ROOT is the whole file. */
+void ph_provision_plan_domains(struct ph_provision_plan *plan, const json_t *root);
+void ph_provision_plan_users(struct ph_provision_plan *plan, const json_t *root);
+void ph_provision_plan_mappings(struct ph_provision_plan *plan, const json_t *root);
+void ph_provision_plan_shared_mailboxes(struct ph_provision_plan *plan, const json_t *root);
+void ph_provision_plan_rules(struct ph_provision_plan *plan, const json_t *root);
+
+#endif
