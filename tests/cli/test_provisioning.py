@@ -174,6 +174,7 @@ def test_every_error_is_named_with_its_line_before_any_change(offline):
     ("# nothing\n", "input: error: the file is empty"), ("users:\n\ta@b: {}\n", ":2: error: the line is indented with a tab"),
     ("aliases:\n  @example.org: a@b\n", "needs quotes"), ("users: {}\nusers: {}\n", ":2: error: users is already on line 1"),
     ("users: {}\n---\ngroups: {}\n", "found a second"), ("users: {a@b: {password: !vault x}}", "tag is not supported"),
+    ("site:\n  quota_bytes:\u00a02G\n", ":2: error: a no-break space"),
     ("users: &a [*a]", "no earlier anchor"), ("users: " + "[" * 5000, "nested deeper"),
     ("a: &a [[[[[x]]]]]\nb: [[[[*a]]]]", "nested deeper"), ("#" * (17 << 20), "larger than 16 MiB"),
     ("a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [{f'*a{n},' * 40}]\n" for n in range(6)), "aliases resolved"),
@@ -185,9 +186,11 @@ def test_bad_yaml_is_refused(offline, text, cause):
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
 def test_usual_spellings(offline, encoding):
-    apply(offline, ("---\r\nDomains: [XN--BCHER-KVA.Example]\r\nUSERS:\r\n  Ann@Bücher.example: &usual {Display-Name: yes, suspended: Off}\r\n"
+    apply(offline, ("---\r\nDomains: [XN--BCHER-KVA.Example]\r\nUSERS:\r\n"
+                    "  Ann@Bücher.example: &usual {Display-Name: yes, suspended: Off}\r\n"
                     "  ben@bücher.example: {<<: *usual, Display-Name: 1.10}\r\n---\r\n").encode(encoding))
-    assert offline.json("dump")["users"] == {"ann@bücher.example": {"display_name": "yes"}, "ben@bücher.example": {"display_name": "1.10"}}
+    assert offline.json("dump")["users"] == {
+        "ann@bücher.example": {"display_name": "yes"}, "ben@bücher.example": {"display_name": "1.10"}}
 
 
 def test_pruning_covers_only_the_sections_and_domains_of_the_file(store):
@@ -265,7 +268,8 @@ def test_a_failure_reports_what_was_done_and_a_repeat_continues(store):
     result = apply(store, text, code=77)
     assert [change["command"] for change in result["changes"]] == ["domain set example.org --user-limit 1", f"user add {USER}"]
     assert (result["changed"], result["remaining"], [error["line"] for error in result["errors"]]) == (True, 2, [4])
-    assert commands(store, text.replace("limit: 1", "limit: 2"))[1:] == [f"user add {BOB}", f"alias add info@example.org {BOB} --type alias"]
+    assert commands(store, text.replace("limit: 1", "limit: 2"))[1:] == [
+        f"user add {BOB}", f"alias add info@example.org {BOB} --type alias"]
 
 
 def test_users_are_added_in_several_batches(online):

@@ -100,6 +100,9 @@ static int read_scalar(struct reader *reader, json_t *node)
         (text.len == 0 || ph_bytes_eq(text, PH_BYTES("~")) || ph_bytes_ieq(text, PH_BYTES("null")))) {
         return PH_OK;
     }
+    if (is_plain && memmem(text.ptr, text.len, ":\xC2\xA0", 3) != NULL) {
+        return ph_fail(reader->err, PH_EINVALID, "a no-break space follows the colon; use a plain space");
+    }
     const struct ph_bytes trimmed = is_plain ? ph_account_text_trim(text) : text;
     if (ph_bytes_find(text, '\0') < text.len ||
         json_object_set_new(node, "text", json_stringn((const char *)trimmed.ptr, trimmed.len)) != 0) {
@@ -323,7 +326,7 @@ static bool needs_quotes(const char *text)
     const size_t digits = strspn(text, "0123456789");
     const bool is_amount = digits > 0 && digits < 16 && (text[0] != '0' || digits == 1) &&
                            bytes.len - digits == strspn(text + digits, "KMGT");
-    return ph_account_text_trim(bytes).len != bytes.len ||
+    return ph_account_text_trim(bytes).len != bytes.len || strstr(text, ":\xC2\xA0") != NULL ||
            (strchr("0123456789+-.", text[0]) != NULL && !is_amount && strchr(text, '@') == NULL);
 }
 
