@@ -149,6 +149,7 @@ sources = files(
   'problems/survey.c',
   'problems/survey_limits.c',
   'problems/survey_queue.c',
+  'problems/survey_room.c',
   'problems/survey_server.c',
   'problems/survey_site.c',
   'problems/watch.c',

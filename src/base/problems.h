@@ -67,6 +67,7 @@ struct ph_problem {
     uint64_t since_us; /* Unix time; 0: now */
     uint64_t last_us;  /* when it was last raised; 0: now */
     uint64_t count;    /* in a list: how often it was raised */
+    uint64_t bytes;    /* a size that the check needs which ends it; see base/problems.def */
 };
 
 /* Adds PROBLEM, or replaces its texts. The earliest `since_us` stays. Beyond 1,000 reported problems of one kind, further ones

@@ -37,13 +37,13 @@ static struct ph_bytes domain_of(struct ph_bytes name)
     return ph_address_split(name, &local, &domain) ? domain : PH_BYTES("");
 }
 
-static void count(const struct ph_delivery *delivery, struct ph_bytes domain, enum ph_statistic statistic,
+static void count(const struct ph_deliveries *deliveries, struct ph_bytes domain, enum ph_statistic statistic,
                   unsigned number)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    ph_statistics_count(delivery->shared->statistics,
-                        ph_domain_tenure_key(delivery->shared->options.accounts, domain, &arena), statistic,
+    ph_statistics_count(deliveries->statistics,
+                        ph_domain_tenure_key(deliveries->options.accounts, domain, &arena), statistic,
                         number);
     ph_arena_fini(&arena);
 }
@@ -68,20 +68,21 @@ void ph_counting_stored(const struct ph_delivery *delivery)
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
         if (is_received(delivery, &delivery->recipients[i])) {
             const struct ph_bytes domain = domain_of(delivery->recipients[i].local);
-            count(delivery, domain, PH_STAT_RECEIVED, 1);
+            count(delivery->shared, domain, PH_STAT_RECEIVED, 1);
             if (delivery->verdict.spam.is_spam) {
-                count(delivery, domain, PH_STAT_SPAM, 1);
+                count(delivery->shared, domain, PH_STAT_SPAM, 1);
             }
         }
     }
     for (const struct ph_outcome *outcome = delivery->outcomes.first; outcome != NULL;
          outcome = outcome->next) {
         if (outcome->route_sender != NULL) {
-            count(delivery, domain_of(outcome->user), PH_STAT_SENT, 1);
+            count(delivery->shared, domain_of(outcome->user), PH_STAT_SENT, 1);
         }
     }
     if (!delivery->outgoing.is_admitted && delivery->outgoing.left_in_queue > 0) {
-        count(delivery, domain_of(delivery->origin.account), PH_STAT_SENT, delivery->outgoing.left_in_queue);
+        count(delivery->shared, domain_of(delivery->origin.account), PH_STAT_SENT,
+              delivery->outgoing.left_in_queue);
     }
 }
 
@@ -98,6 +99,15 @@ void ph_counting_refused(struct ph_delivery *delivery, struct ph_bytes local)
     if (domain.len > 0 && ph_domain_canonical(domain, &arena, &domain, &invalid) != PH_OK) {
         domain = PH_BYTES("");
     }
-    count(delivery, domain, PH_STAT_REFUSED, 1);
+    count(delivery->shared, domain, PH_STAT_REFUSED, 1);
     ph_arena_fini(&arena);
+}
+
+/* Mail from before a domain was removed is not its next customer's. */
+void ph_counting_bounced(const struct ph_deliveries *deliveries, const struct ph_queue_message *message)
+{
+    const struct ph_bytes domain = domain_of(ph_bytes_str(ph_queue_account(message)));
+    const bool is_earlier = domain.len > 0 && message->queued_us < ph_domain_tenure_start_us(
+                                                                       deliveries->options.accounts, domain);
+    count(deliveries, is_earlier ? PH_BYTES("") : domain, PH_STAT_BOUNCED, 1);
 }

@@ -369,9 +369,12 @@ int ph_delivery_recipient_result(const struct ph_delivery *delivery, unsigned in
 
 /* ---- Content ---- */
 
-/* Nothing of the content is of use any more. */
+/* Nothing of the content is of use any more, except that the refusal names the message. */
 static int give_up(struct ph_delivery *delivery, int class, struct ph_error *err)
 {
+    if (class == PH_ELIMIT) {
+        ph_intake_read_message_id(delivery);
+    }
     delivery->failure = class;
     delivery->error.code = class;
     ph_spool_clear(&delivery->spool);
@@ -398,6 +401,11 @@ int ph_delivery_write(struct ph_delivery *delivery, struct ph_bytes bytes, struc
         return give_up(delivery, delivery->failure, err);
     }
     if (bytes.len > ph_delivery_max_bytes(delivery) - delivery->spool.size) {
+        if (delivery->spool.size == 0) {
+            struct ph_header_end end = {0};
+            ph_header_end_feed(&end, bytes);
+            ph_intake_identify(delivery, ph_bytes_first(bytes, (size_t)end.offset));
+        }
         ph_fail(&delivery->error, PH_ELIMIT, "the message is larger than %llu bytes",
                 (unsigned long long)options->message_max_bytes);
         return give_up(delivery, PH_ELIMIT, err);
@@ -447,6 +455,9 @@ void ph_delivery_describe(const struct ph_delivery *delivery, struct ph_log_line
     }
     if (delivery->origin.by.message_id != NULL) {
         ph_log_str(line, "message_id", delivery->origin.by.message_id);
+    }
+    if (delivery->origin.by.from != NULL) {
+        ph_log_str(line, "from", delivery->origin.by.from);
     }
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
         if (delivery->recipients[i].is_discarded) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How much mail was received, sent, refused and found to be spam, by hour and by day (UTC), for the site and for each domain.
+ * How much mail was received, sent, refused, found to be spam and bounced, by hour and by day (UTC), for the site and for each domain.
  *
  * Counting uses only memory. Each server writes its counts to rows of its own, and a reader adds up the rows of all servers.
  * A crash loses the counts since the last write. Nothing is written unless something was counted.
@@ -13,7 +13,15 @@
 #include "base/log.h"
 #include "db/db.h"
 
-enum ph_statistic { PH_STAT_RECEIVED, PH_STAT_SENT, PH_STAT_REFUSED, PH_STAT_SPAM, PH_STAT_COUNT };
+/* The order is stored. */
+enum ph_statistic {
+    PH_STAT_RECEIVED,
+    PH_STAT_SENT,
+    PH_STAT_REFUSED,
+    PH_STAT_SPAM,
+    PH_STAT_BOUNCED,
+    PH_STAT_COUNT
+};
 enum { PH_STATISTICS_HOURS = 24, PH_STATISTICS_DAYS = 30 };
 
 struct ph_deliveries;

@@ -67,8 +67,11 @@ static void put_by(struct ph_log_line *line, const struct ph_access *access)
         ph_address_format(by->peer, text);
         ph_log_str(line, "remote", text);
     }
-    const char *const optional[][2] = {
-        {"credential", by->credential}, {"trace", by->trace}, {"message_id", by->message_id}, {"to", by->to}};
+    const char *const optional[][2] = {{"credential", by->credential},
+                                       {"trace", by->trace},
+                                       {"message_id", by->message_id},
+                                       {"to", by->to},
+                                       {"from", by->from}};
     for (size_t i = 0; i < sizeof optional / sizeof optional[0]; i++) {
         if (optional[i][1] != NULL) {
             ph_log_str(line, optional[i][0], optional[i][1]);

@@ -6,7 +6,8 @@
  *     {"time":"2026-01-31T12:00:00.000Z","level":"info","event":"deleted","user":"alice@example.org","mailbox":"INBOX",
  *      "protocol":"pop3","session":17,"remote":"192.0.2.1:50110","messages":["f5ba2a10-dc4a-11f0-8000-000000000001"]}
  *
- * A line is written once the change is durable (or may be: of a write whose outcome is unknown). It says nothing of what is in a message.
+ * A line is written once the change is durable (or may be: of a write whose outcome is unknown). Of a message, it has only the Message-ID and
+ * the address in From.
  * Where no history is kept (mailboxes->history is NULL) nothing here does anything. Threads: any.
  */
 #ifndef PH_MAILBOX_HISTORY_H

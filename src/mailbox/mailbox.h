@@ -78,6 +78,7 @@ struct ph_by {
     const char *trace;      /* the id that all its copies, forwards and reports share */
     const char *message_id; /* its Message-ID field */
     const char *to;         /* the envelope recipient that the event is about */
+    const char *from;       /* the address in its From field, unless that is the envelope sender */
 };
 
 /* On whose behalf something is done. Every entry point takes one; PH_EDENIED where it may not. */

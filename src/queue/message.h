@@ -76,7 +76,8 @@ struct ph_queue_origin {
     const char *hold_text;            /* a quarantine's reason or a limit's name; may be NULL */
     bool has_held_copy;               /* it is a bounce, and the mail that it reports is held */
     struct ph_uuid held_copy;
-    const char *owner; /* see ph_queue_owner; NULL or empty: the message's user */
+    const char *owner;    /* see ph_queue_owner; NULL or empty: the message's user */
+    struct ph_bytes from; /* as in struct ph_by, for the history; may be empty */
 };
 
 struct ph_queue_message {

@@ -9,7 +9,7 @@
  *
  * The origin is stored as a last, canceled recipient with an empty address, which earlier releases keep and otherwise ignore. Its
  * ORCPT is "ENTRY MARKS HOLD TRACE CLIENT MESSAGE-ID", with "-" for an empty word, and its reply is the text of the hold. Its host
- * is the id of a bounce's held copy, or empty. A space and the owner follow, unless that is the user.
+ * is the id of a bounce's held copy, or else the From address, or empty. A space and the owner follow, unless that is the user.
  */
 #include "queue/record.h"
 
@@ -84,8 +84,12 @@ static void put_origin(struct ph_buf *out, const struct ph_queue_message *messag
     put_number(out, false);
     put_text(out, "", 0);
     const char *owner = strcmp(ph_queue_owner(message), message->user) == 0 ? "" : origin->owner;
-    ph_buf_printf(out, "%s%s", held_copy, owner[0] == '\0' ? "" : " ");
-    put_text(out, owner, PH_QUEUE_REPLY_MAX - 2 - strlen(held_copy));
+    const bool has_from = !origin->has_held_copy && ph_bytes_find(origin->from, ' ') == origin->from.len &&
+                          origin->from.len + strlen(owner) <= PH_QUEUE_REPLY_MAX - 2;
+    const struct ph_bytes first = has_from ? origin->from : ph_bytes_str(held_copy);
+    ph_buf_bytes(out, first);
+    ph_buf_str(out, owner[0] == '\0' ? "" : " ");
+    put_text(out, owner, PH_QUEUE_REPLY_MAX - 2 - first.len);
     put_text(out, origin->hold_text, PH_QUEUE_REPLY_MAX - 1);
 }
 
@@ -262,6 +266,7 @@ static void take_origin(struct ph_queue_message *message)
     const struct ph_bytes host = ph_bytes_str(last->result.remote_host);
     const size_t space = ph_bytes_find(host, ' ');
     origin->has_held_copy = ph_uuid_parse(ph_bytes_first(host, space), &origin->held_copy) == PH_OK;
+    origin->from = ph_bytes_first(host, origin->has_held_copy ? 0 : space);
     origin->owner = space < host.len ? last->result.remote_host + space + 1 : NULL;
 }
 

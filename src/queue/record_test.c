@@ -69,6 +69,7 @@ static void the_origin_survives_as_a_last_recipient(void **state)
     written.message.hold = PH_HOLD_QUARANTINE;
     written.message.origin.held_copy = written.message.id;
     written.message.origin.owner = "\"a b\"@example.org";
+    written.message.origin.from = PH_BYTES("results@lab.example");
     for (int is_held = 0; is_held < 2; is_held++) {
         written.message.is_held = is_held != 0;
         written.message.origin.has_held_copy = is_held == 0;
@@ -84,6 +85,8 @@ static void the_origin_survives_as_a_last_recipient(void **state)
         assert_string_equal(read.message.origin.hold_text, "a virus");
         assert_string_equal(ph_queue_owner(&read.message), written.message.origin.owner);
         assert_int_equal(read.message.origin.has_held_copy, is_held == 0);
+        assert_true(
+            ph_bytes_eq(read.message.origin.from, is_held ? written.message.origin.from : PH_BYTES("")));
         assert_true(is_held != 0 || ph_uuid_eq(&read.message.origin.held_copy, &written.message.id));
         free(read.message.recipients);
     }

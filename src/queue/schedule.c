@@ -6,6 +6,7 @@
 #include "base/future.h"
 #include "queue/queue-private.h"
 #include "queue/retry_limit.h"
+#include "queue/retry_matching.h"
 
 enum { OWNERSHIP_POLL_US = 1000000 };
 
@@ -101,6 +102,28 @@ void ph_queue_limit_retries(struct ph_queue *queue, uint64_t interval_us)
     pthread_mutex_lock(&queue->lock);
     queue->retry_max_us = interval_us;
     reschedule_postponed(queue);
+    ph_queue_unlock(queue);
+}
+
+void ph_queue_retry_matching(struct ph_queue *queue,
+                             bool (*matches)(const struct ph_queue_recipient *recipient, void *ctx),
+                             void *ctx)
+{
+    const uint64_t now_us = ph_real_us(queue->options.clock);
+    pthread_mutex_lock(&queue->lock);
+    for (struct ph_queue_item *item = ph_map_first(&queue->items); item != NULL;
+         item = ph_map_next(&queue->items, &item->node)) {
+        const bool was_tried = !item->is_held && (item->is_taken || item->message.attempts > 0);
+        for (unsigned i = 0; was_tried && i < item->message.recipient_count; i++) {
+            const struct ph_queue_recipient *recipient = &item->message.recipients[i];
+            if (recipient->result.state == PH_QUEUE_PENDING && matches(recipient, ctx)) {
+                item->is_due_again = item->is_taken;
+                item->next_attempt_us = now_us;
+                ph_queue_reschedule(queue, item);
+                break;
+            }
+        }
+    }
     ph_queue_unlock(queue);
 }
 

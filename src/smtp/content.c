@@ -139,6 +139,7 @@ static enum ph_step finish_chunk(struct ph_conn *conn, struct ph_smtp_session *s
     }
     if (transaction->refusal != PH_SMTP_NO_REPLY) {
         session->state = PH_SMTP_FAILED;
+        ph_smtp_record_abort(conn, session, transaction->refusal);
         return ph_smtp_refuse(conn, transaction->refusal);
     }
     return ph_smtp_respond(conn, PH_SMTP_REPLY_CHUNK_OK);

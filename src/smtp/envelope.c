@@ -48,8 +48,8 @@ enum ph_entry ph_smtp_entry_of(struct ph_conn *conn, const struct ph_smtp_sessio
     return is_trusted ? PH_ENTRY_NETWORK : PH_ENTRY_SMTP;
 }
 
-static void begin_transaction(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes sender,
-                              bool is_utf8)
+struct ph_delivery *ph_smtp_new_delivery(struct ph_conn *conn, const struct ph_smtp_session *session,
+                                         struct ph_bytes sender)
 {
     const struct ph_smtp_context *context = ph_smtp_context_of(conn);
     const struct ph_origin origin = {
@@ -59,8 +59,14 @@ static void begin_transaction(struct ph_conn *conn, struct ph_smtp_session *sess
                                     : session->user),
         .by = {session->protocol == PH_SMTP_LMTP ? "LMTP" : "ESMTP", ph_conn_id(conn), ph_conn_peer(conn)},
     };
+    return ph_delivery_new(context->deliveries, &origin, sender);
+}
+
+static void begin_transaction(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes sender,
+                              bool is_utf8)
+{
     struct ph_smtp_transaction *transaction = ph_zalloc(sizeof *transaction);
-    transaction->delivery = ph_delivery_new(context->deliveries, &origin, sender);
+    transaction->delivery = ph_smtp_new_delivery(conn, session, sender);
     transaction->sender = ph_bytes_dup(sender);
     transaction->is_utf8 = is_utf8;
     transaction->begun_us = ph_mono_us(ph_conn_clock(conn));
@@ -81,54 +87,49 @@ static enum ph_step answer_mail(struct ph_conn *conn, struct ph_smtp_session *se
 enum ph_step ph_smtp_mail(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
 {
     const struct ph_smtp_context *context = ph_smtp_context_of(conn);
+    const struct ph_bytes whole = argument;
     struct ph_smtp_path path;
     struct ph_smtp_mail_parameters parameters;
     struct ph_error err = {0};
     if (session->protocol == PH_SMTP_SUBMISSION && session->user == NULL) {
-        return ph_smtp_refuse(conn, PH_SMTP_REPLY_LOGIN_REQUIRED);
+        return ph_smtp_refuse_mail(conn, session, whole, PH_SMTP_REPLY_LOGIN_REQUIRED);
     }
     if (!ph_smtp_take_keyword(&argument, PH_BYTES("FROM:"))) {
-        return ph_smtp_refuse_syntax(conn);
+        const enum ph_step step = ph_smtp_refuse_syntax(conn);
+        ph_smtp_record_mail(conn, session, whole, "Syntax error in MAIL");
+        return step;
     }
     if (ph_smtp_parse_reverse_path(&argument, &path) != PH_OK) {
-        return ph_smtp_refuse(conn, PH_SMTP_REPLY_BAD_SENDER);
+        return ph_smtp_refuse_mail(conn, session, whole, PH_SMTP_REPLY_BAD_SENDER);
     }
     int rc = ph_smtp_parse_mail_parameters(argument, session->protocol == PH_SMTP_SUBMISSION, &parameters);
     if (rc != PH_OK) {
-        return ph_smtp_refuse(conn, reply_to_bad_parameter(rc));
+        return ph_smtp_refuse_mail(conn, session, whole, reply_to_bad_parameter(rc));
     }
     if (path.is_utf8 && !parameters.is_utf8) {
-        return ph_smtp_refuse(conn, PH_SMTP_REPLY_UTF8_SENDER);
+        return ph_smtp_refuse_mail(conn, session, whole, PH_SMTP_REPLY_UTF8_SENDER);
     }
     if (parameters.size > context->message_max_bytes) {
-        return ph_smtp_refuse(conn, PH_SMTP_REPLY_TOO_LARGE);
+        const enum ph_step step = ph_smtp_refuse(conn, PH_SMTP_REPLY_TOO_LARGE);
+        ph_smtp_record_mail(
+            conn, session, whole,
+            ph_arena_printf(
+                ph_conn_arena(conn), "The message is too large: SIZE=%llu, and limits.message_bytes is %llu",
+                (unsigned long long)parameters.size, (unsigned long long)context->message_max_bytes));
+        return step;
     }
     begin_transaction(conn, session, ph_smtp_path_address(&path), parameters.is_utf8);
     if (ph_delivery_check_sender(session->transaction->delivery, &err) != PH_OK) {
         ph_smtp_end_transaction(session);
-        return ph_smtp_fail(conn, PH_SMTP_AT_SENDER, &err);
+        const enum ph_step step = ph_smtp_fail(conn, PH_SMTP_AT_SENDER, &err);
+        ph_smtp_log_sender(conn, session, ph_smtp_path_address(&path), err.text);
+        return step;
     }
     ph_delivery_expect(session->transaction->delivery, parameters.size);
     ph_delivery_set_dsn(session->transaction->delivery, parameters.ret,
                         ph_smtp_xtext_decode(parameters.envelope_id, ph_conn_arena(conn)));
     ph_smtp_filters_set_command(session, PH_BYTES(""), argument);
     return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_MAIL, answer_mail);
-}
-
-/* Or nobody could say later why mail did not come. */
-static void log_refused(struct ph_conn *conn, const struct ph_smtp_session *session,
-                        const struct ph_smtp_path *path, const struct ph_error *err)
-{
-    struct ph_log_line line;
-    ph_conn_log(conn, &line, PH_LOG_INFO, "recipient");
-    if (session->user != NULL) {
-        ph_log_str(&line, "user", session->user);
-    }
-    ph_log_str(&line, "sender", session->transaction->sender);
-    ph_log_bytes(&line, "recipient", ph_smtp_path_address(path));
-    ph_log_u64(&line, "reply", session->last_code);
-    ph_log_str(&line, "result", ph_error_name(err->code));
-    ph_log_end(&line);
 }
 
 static enum ph_step answer_rcpt(struct ph_conn *conn, struct ph_smtp_session *session)
@@ -156,25 +157,31 @@ enum ph_smtp_reply ph_smtp_recipient_reply(const struct ph_delivery *delivery, i
 enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
 {
     struct ph_smtp_transaction *transaction = session->transaction;
+    const struct ph_bytes whole = argument;
     struct ph_smtp_path path;
     struct ph_error err = {0};
     struct ph_smtp_rcpt_parameters parameters;
     unsigned index;
     if (!ph_smtp_take_keyword(&argument, PH_BYTES("TO:"))) {
-        return ph_smtp_refuse_syntax(conn);
+        const enum ph_step step = ph_smtp_refuse_syntax(conn);
+        ph_smtp_record_rcpt(conn, session, whole, "Syntax error in RCPT");
+        return step;
     }
     if (ph_smtp_parse_forward_path(&argument, &path) != PH_OK) {
-        return ph_smtp_refuse(conn, PH_SMTP_REPLY_BAD_RECIPIENT);
+        return ph_smtp_refuse_rcpt(conn, session, whole, PH_SMTP_REPLY_BAD_RECIPIENT);
     }
     int rc = ph_smtp_parse_rcpt_parameters(argument, transaction->is_utf8, &parameters);
     if (rc != PH_OK) {
-        return ph_smtp_refuse(conn, reply_to_bad_parameter(rc));
+        return ph_smtp_refuse_rcpt(conn, session, whole, reply_to_bad_parameter(rc));
     }
     if (path.is_utf8 && !transaction->is_utf8) {
-        return ph_smtp_refuse(conn, PH_SMTP_REPLY_UTF8_RECIPIENT);
+        return ph_smtp_refuse_rcpt(conn, session, whole, PH_SMTP_REPLY_UTF8_RECIPIENT);
     }
     if (ph_delivery_recipient_count(transaction->delivery) >= ph_smtp_context_of(conn)->recipients_max) {
-        return ph_smtp_refuse(conn, PH_SMTP_REPLY_TOO_MANY_RECIPIENTS);
+        const bool is_first = !transaction->has_too_many;
+        transaction->has_too_many = true;
+        return is_first ? ph_smtp_refuse_rcpt(conn, session, whole, PH_SMTP_REPLY_TOO_MANY_RECIPIENTS)
+                        : ph_smtp_refuse(conn, PH_SMTP_REPLY_TOO_MANY_RECIPIENTS);
     }
     rc = ph_delivery_add_recipient(transaction->delivery, ph_smtp_path_address(&path), &index, &err);
     if (rc != PH_OK && ph_delivery_refusal(transaction->delivery) != PH_REFUSAL_NONE) {
@@ -182,14 +189,14 @@ enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
         ph_smtp_log_trouble(conn, &err);
         enum ph_step step =
             session->protocol == PH_SMTP_LMTP ? ph_smtp_respond(conn, reply) : ph_smtp_refuse(conn, reply);
-        log_refused(conn, session, &path, &err);
+        ph_smtp_log_recipient(conn, session, ph_smtp_path_address(&path), ph_error_name(err.code));
         return step;
     }
     if (rc != PH_OK && session->protocol == PH_SMTP_LMTP) {
         /* The client is our own mail server in front: nobody guesses names here. */
         ph_smtp_log_trouble(conn, &err);
         enum ph_step step = ph_smtp_respond(conn, ph_smtp_reply_here(conn, PH_SMTP_AT_RECIPIENT, rc));
-        log_refused(conn, session, &path, &err);
+        ph_smtp_log_recipient(conn, session, ph_smtp_path_address(&path), ph_error_name(err.code));
         return step;
     }
     if (rc == PH_EOVERQUOTA) {
@@ -197,7 +204,7 @@ enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
     }
     if (rc != PH_OK) {
         enum ph_step step = ph_smtp_fail(conn, PH_SMTP_AT_RECIPIENT, &err);
-        log_refused(conn, session, &path, &err);
+        ph_smtp_log_recipient(conn, session, ph_smtp_path_address(&path), ph_error_name(err.code));
         return step;
     }
     ph_delivery_set_recipient_dsn(transaction->delivery, index, parameters.notify,

@@ -21,6 +21,7 @@ sources = files(
   'pickup/envelope.c',
   'pickup/pickup.c',
   'pickup/return.c',
+  'refusal.c',
   'reply.c',
   'respond.c',
   'sender_auth/filter.c',

@@ -85,6 +85,20 @@ static void log_message(struct ph_conn *conn, const struct ph_smtp_session *sess
     ph_conn_end_span(conn, "message", session->last_code >= TEMPORARY, now_us - transaction->begun_us);
 }
 
+/* A reason that was found earlier, such as the size, is the one that matters. */
+void ph_smtp_record_abort(struct ph_conn *conn, struct ph_smtp_session *session, enum ph_smtp_reply reply)
+{
+    struct ph_smtp_transaction *transaction = session->transaction;
+    if (transaction == NULL || transaction->is_recorded || transaction->complete_us != 0) {
+        return;
+    }
+    reply = transaction->refusal != PH_SMTP_NO_REPLY ? transaction->refusal : reply;
+    transaction->is_recorded = true;
+    session->last_code = ph_smtp_reply_code(reply);
+    ph_delivery_note(transaction->delivery, "refused", PH_BYTES(""), ph_smtp_reply_text(reply));
+    log_message(conn, session, "refused", ph_mono_us(ph_conn_clock(conn)));
+}
+
 enum ph_step ph_smtp_refuse_message(struct ph_conn *conn, struct ph_smtp_session *session,
                                     enum ph_smtp_reply reply)
 {

@@ -86,6 +86,9 @@ enum ph_step ph_smtp_hang_up(struct ph_conn *conn, enum ph_smtp_reply reply, con
 {
     struct ph_smtp_session *session = ph_conn_session(conn);
     session->end = end;
+    if (reply != PH_SMTP_REPLY_BYE) {
+        ph_smtp_record_abort(conn, session, reply);
+    }
     ph_smtp_respond(conn, reply);
     return PH_STEP_CLOSE;
 }

@@ -145,6 +145,13 @@ static bool is_allowed_before_tls(const struct ph_smtp_row *row)
            row->run == ph_smtp_quit || row->run == ph_smtp_bdat;
 }
 
+static enum ph_step refuse_now(struct ph_conn *conn, const struct ph_smtp_session *session,
+                               struct ph_bytes argument, enum ph_smtp_reply reply)
+{
+    return session->row->run == ph_smtp_mail ? ph_smtp_refuse_mail(conn, session, argument, reply)
+                                             : ph_smtp_refuse(conn, reply);
+}
+
 static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes line,
                                 bool is_last_input)
 {
@@ -166,7 +173,7 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *se
         return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TALKS_EARLY, "improper pipelining");
     }
     if (ph_conn_must_start_tls(conn) && !is_allowed_before_tls(row)) {
-        return ph_smtp_refuse(conn, PH_SMTP_REPLY_STARTTLS_FIRST);
+        return refuse_now(conn, session, argument, PH_SMTP_REPLY_STARTTLS_FIRST);
     }
     /* As in Postfix, HELO is optional. A client that has used STARTTLS must send EHLO again (RFC 3207 section 4.2). */
     if (row->run == ph_smtp_mail && session->state == PH_SMTP_START && session->protocol == PH_SMTP_SMTP &&
@@ -174,7 +181,7 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *se
         ph_smtp_greet(session, PH_BYTES(""), false);
     }
     if ((row->states & session->state) == 0) {
-        return ph_smtp_refuse(conn, why_not_now(session, row));
+        return refuse_now(conn, session, argument, why_not_now(session, row));
     }
     if (argument.len > 0 && !row->has_argument) {
         return ph_smtp_refuse_syntax(conn);
@@ -336,15 +343,21 @@ static bool service_is_engaged(struct ph_conn *conn)
     return session->transaction != NULL || session->mode != PH_SMTP_IN_COMMANDS;
 }
 
+static enum ph_smtp_reply goodbye_of(enum ph_close_reason reason)
+{
+    switch (reason) {
+    case PH_CLOSE_TIMEOUT: return PH_SMTP_REPLY_TIMEOUT;
+    case PH_CLOSE_OPERATOR: return PH_SMTP_REPLY_CLOSED_BY_OPERATOR;
+    case PH_CLOSE_SHUTDOWN: return PH_SMTP_REPLY_SHUTTING_DOWN;
+    case PH_CLOSE_REFUSED: return PH_SMTP_REPLY_TOO_MANY_CONNECTIONS;
+    default: return PH_SMTP_NO_REPLY;
+    }
+}
+
 static void service_goodbye(struct ph_conn *conn, enum ph_close_reason reason)
 {
-    struct ph_buf *out = ph_conn_out(conn);
-    switch (reason) {
-    case PH_CLOSE_TIMEOUT: ph_smtp_reply_put(out, PH_SMTP_REPLY_TIMEOUT); break;
-    case PH_CLOSE_OPERATOR: ph_smtp_reply_put(out, PH_SMTP_REPLY_CLOSED_BY_OPERATOR); break;
-    case PH_CLOSE_SHUTDOWN: ph_smtp_reply_put(out, PH_SMTP_REPLY_SHUTTING_DOWN); break;
-    case PH_CLOSE_REFUSED: ph_smtp_reply_put(out, PH_SMTP_REPLY_TOO_MANY_CONNECTIONS); break;
-    default: break;
+    if (goodbye_of(reason) != PH_SMTP_NO_REPLY) {
+        ph_smtp_reply_put(ph_conn_out(conn), goodbye_of(reason));
     }
 }
 
@@ -370,6 +383,12 @@ static void log_session(struct ph_conn *conn, const struct ph_smtp_session *sess
 static void service_closed(struct ph_conn *conn, enum ph_close_reason reason)
 {
     struct ph_smtp_session *session = ph_conn_session(conn);
+    /* The client may have left before it got the refusal. */
+    const bool has_refusal =
+        session->transaction != NULL && session->transaction->refusal != PH_SMTP_NO_REPLY;
+    if (has_refusal || goodbye_of(reason) != PH_SMTP_NO_REPLY) {
+        ph_smtp_record_abort(conn, session, goodbye_of(reason));
+    }
     log_session(conn, session, reason);
     ph_smtp_forget_login(session);
     ph_smtp_end_transaction(session);

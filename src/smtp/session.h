@@ -52,6 +52,8 @@ struct ph_smtp_transaction {
     const char *discarded_by; /* the filter that discards the message; NULL: none */
     unsigned accepted;        /* RCPT commands; a filter may add more recipients */
     bool is_utf8;
+    bool has_too_many; /* a recipient was refused for that */
+    bool is_recorded;  /* as refused, by ph_smtp_record_abort */
     uint64_t begun_us;
     uint64_t complete_us;             /* when its last octets had come */
     uint64_t size;                    /* octets of content, those that were refused too */
@@ -118,6 +120,26 @@ enum ph_step ph_smtp_fail(struct ph_conn *conn, enum ph_smtp_step_of what, const
 enum ph_step ph_smtp_hang_up(struct ph_conn *conn, enum ph_smtp_reply reply, const char *end);
 void ph_smtp_log_trouble(struct ph_conn *conn, const struct ph_error *err);
 
+/* ---- Refusals in the log and the history (refusal.c). ARGUMENT is that of the command, and may be invalid. ---- */
+
+/* Returns the address in the path TEXT, or what the client may have meant by it, as printable text. */
+struct ph_bytes ph_smtp_claimed_address(struct ph_bytes text, struct ph_arena *arena);
+/* These log the reply that was just sent, of a refusal that the delivery has recorded. */
+void ph_smtp_log_sender(struct ph_conn *conn, const struct ph_smtp_session *session, struct ph_bytes sender,
+                        const char *result);
+void ph_smtp_log_recipient(struct ph_conn *conn, const struct ph_smtp_session *session,
+                           struct ph_bytes recipient, const char *result);
+/* These also record it. */
+void ph_smtp_record_mail(struct ph_conn *conn, const struct ph_smtp_session *session,
+                         struct ph_bytes argument, const char *reason);
+void ph_smtp_record_rcpt(struct ph_conn *conn, const struct ph_smtp_session *session,
+                         struct ph_bytes argument, const char *reason);
+/* These first send REPLY. */
+enum ph_step ph_smtp_refuse_mail(struct ph_conn *conn, const struct ph_smtp_session *session,
+                                 struct ph_bytes argument, enum ph_smtp_reply reply);
+enum ph_step ph_smtp_refuse_rcpt(struct ph_conn *conn, const struct ph_smtp_session *session,
+                                 struct ph_bytes argument, enum ph_smtp_reply reply);
+
 /* ---- Filters (filter.c) ---- */
 
 void ph_smtp_filters_open(struct ph_conn *conn, struct ph_smtp_session *session);
@@ -168,6 +190,8 @@ bool ph_smtp_may_plaintext(struct ph_conn *conn);
 /* envelope.c */
 ph_smtp_handler ph_smtp_mail, ph_smtp_rcpt, ph_smtp_rset;
 enum ph_entry ph_smtp_entry_of(struct ph_conn *conn, const struct ph_smtp_session *session);
+struct ph_delivery *ph_smtp_new_delivery(struct ph_conn *conn, const struct ph_smtp_session *session,
+                                         struct ph_bytes sender);
 /* Returns the reply to a ph_delivery_add_recipient that failed with CLASS. */
 enum ph_smtp_reply ph_smtp_recipient_reply(const struct ph_delivery *delivery, int class);
 /* Forgets it, if there is one: the state is READY, or START where nobody greeted. */
@@ -191,6 +215,8 @@ struct ph_smtp_message_summary {
 };
 void ph_smtp_describe_message(struct ph_log_line *line, const struct ph_delivery *delivery,
                               const struct ph_smtp_message_summary *summary);
+/* Records that REPLY ends the transaction before its content is complete. Does nothing without a transaction, or a second time. */
+void ph_smtp_record_abort(struct ph_conn *conn, struct ph_smtp_session *session, enum ph_smtp_reply reply);
 /* The content is complete: stores the message, or says why not. */
 enum ph_step ph_smtp_finish_message(struct ph_conn *conn, struct ph_smtp_session *session);
 /* Answers the end of a message with a refusal: once, or in LMTP for each recipient (RFC 2033 section 4.2). */

@@ -167,7 +167,7 @@ def test_statistics_and_held_mail(names: Any) -> None:
         own = limited(site.server, overview.OTHER)
         assert overview.totals(own.ask("GET", "/statistics")[1]) == (1, 0, 0, 0)
         assert {(item["kind"], item["domain"]) for item in settled(own)["items"]} == {("dns", overview.OTHER)}
-        assert site.run("statistics").splitlines()[1].split() == ["TIME", "RECEIVED", "SENT", "REFUSED", "SPAM"]
+        assert site.run("statistics").splitlines()[1].split() == ["TIME", "RECEIVED", "SENT", "REFUSED", "SPAM", "BOUNCED"]
 
 
 def test_deferred_mail_needs_attention_after_some_hours(names: Any) -> None:

@@ -43,7 +43,8 @@ ACTIVITY = {
     "they show keys, which are random": {"domain check"},
 }  # fmt: skip
 SITE_SETTINGS = ["/domains", "/domains/all/details", "/quota", "/tokens", "/administrators", "/users", "/mappings", "/holds",
-                 *(f"/policy/{kind}" for kind in ("senders", "settings", "retention", "forwarding", "routes", "relay-recipients"))]
+                 *(f"/policy/{kind}" for kind in ("senders", "settings", "retention", "forwarding", "routes", "relay-recipients",
+                                                  "destinations"))]
 # `user show` also lists who forwards to the user. That is a setting of the one who forwards.
 FORWARDS_OF_ACME = re.compile(r'("forwarded_by":\[)(?:"\(another domain\)",?)+')
 

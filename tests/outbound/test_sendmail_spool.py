@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The spool in which `sendmail` leaves mail that the server cannot take, and the server's pickup from it."""
 
+import json
 import contextlib
 import os
 import pathlib
@@ -171,6 +172,9 @@ def test_refused_mail_is_returned(make_local, sendmail):
     for lines in (50_000, 1_000_000):
         report = returned("carol", stdin=b"Subject: large\n\n" + b"x\n" * lines)
         assert b"Status: 5.3.4" in report and b"Subject: large" in report
+    assert [line["reply"] for line in server.events("sender")] == ["552", "552"]
+    traced = json.loads(server.cli("--json", "trace", "--refused", "--from", server.events("sender")[0]["sender"]).stdout)["messages"]
+    assert sum("too large" in event.get("reason", "") for message in traced for event in message["events"]) == 2
     assert b"Status: 5.5.3" in returned(",".join(["carol"] * 101))
     assert b"Status: 5.5.4" in returned("-V", "x" * 200, "carol")
     assert b"Status: 5.1.3" in returned("a@b@c")

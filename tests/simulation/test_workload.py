@@ -24,7 +24,7 @@ NOT_DRAWN = {
 }  # fmt: skip
 
 SETTINGS = ("display-name quota vacation send-as allowed-sender forwarding policy retention role share user-limit route "
-            "relay-recipient token")
+            "relay-recipient pause soft-bounce token")
 CHORES = ("recompute-quotas index retention deleted expire erase remove-orphaned-content denormalize-metadata check "
           "fix-pop3-inconsistencies solve-mailbox-inconsistencies solve-message-inconsistencies connection lockout reload "
           "second-factor task")

@@ -220,7 +220,7 @@ class Hosting:
         user = self.other["user"]
         paths = ["/domains", "/users", "/mappings", "/quota", "/quota/users", "/holds", "/tokens", "/tasks", f"/domains/{OTHER}/dkim",
                  *(f"/policy/{kind}" for kind in ("send-as", "senders", "posters", "settings", "retention", "forwarding", "routes",
-                                                  "relay-recipients")),
+                                                  "relay-recipients", "destinations")),
                  f"/users/{user}/account", f"/users/{user}/mailboxes?counts", f"/users/{user}/app-passwords", f"/vacation/{user}",
                  f"/sieve/{user}/scripts", f"/deletedMessages/users/{user}", f"/mailQueues/outgoing/mails?user={user}"]  # fmt: skip
         return {path: self.host.get(path) for path in paths}

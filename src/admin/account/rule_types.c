@@ -204,8 +204,8 @@ static int check_conditions(const struct ph_rule_job *job, unsigned forms, const
                                                                      : result;
     }
     if (result == PH_OK) {
-        return ph_fail(job->err, PH_EINVALID, "%s is local: expected an outside address or domain",
-                       text_of(job, name->text));
+        return ph_fail(job->err, PH_EINVALID, "%s is local: expected an outside %sdomain",
+                       text_of(job, name->text), (forms & PH_FORM_ADDRESS) != 0 ? "address or " : "");
     }
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
@@ -254,6 +254,11 @@ static int parse_word(const struct ph_rule_job *job, const char *name, const cha
 static int parse_action(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
 {
     return parse_word(job, "action", "block allow " PH_SENDER_NOT_SPAM, text, rule);
+}
+
+static int parse_destination_action(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
+{
+    return parse_word(job, "action", PH_DESTINATION_PAUSE " " PH_DESTINATION_SOFT_BOUNCE, text, rule);
 }
 
 static int parse_journal(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)

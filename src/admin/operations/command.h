@@ -78,6 +78,8 @@
     X(UNTIL, "--until", 0, "DATE", "end date")                                                                \
     X(ALL, "--all", 0, NULL, "select all")                                                                    \
     X(RECIPIENT, "--recipient", 0, "ADDRESS", "envelope recipient")                                           \
+    X(FAILED, "--failed", 0, NULL, "only mail that has bounced: it failed or expired in the queue")           \
+    X(REFUSED, "--refused", 0, NULL, "only mail that this site has refused")                                  \
     X(STATE, "--state", 0, "STATE",                                                                           \
       "select messages that are new, deferred, scheduled, held, quarantined, undeliverable or recovery")      \
     X(LIMIT, "--limit", 0, "NUMBER", "list at most this many items")                                          \

@@ -69,12 +69,14 @@ void ph_survey_run(struct ph_survey *survey)
             ph_survey_fail(survey, PH_PROBLEM_POSTMASTER, PH_PROBLEM_DNS, "the domains", &err);
         }
         ph_survey_site(survey);
+        ph_survey_destinations(survey);
         if (result == PH_OK) {
             ph_survey_queue(survey);
             ph_survey_limits(survey);
             ph_survey_journals(survey);
         }
     }
+    ph_survey_room(survey);
     ph_problems_sweep(op->admin->log, mark, is_covered, survey);
 }
 

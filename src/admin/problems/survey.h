@@ -43,6 +43,10 @@ void ph_survey_server(struct ph_survey *survey);
 void ph_survey_site(struct ph_survey *survey);
 /* Held, quarantined and long deferred mail. */
 void ph_survey_queue(struct ph_survey *survey);
+/* The destinations with a pause or a soft bounce. */
+void ph_survey_destinations(struct ph_survey *survey);
+/* Ends the problems of full accounts and used queue shares that have room again. */
+void ph_survey_room(struct ph_survey *survey);
 /* The domains that are at or near their user limit or total quota, or whose rename is unfinished. */
 void ph_survey_limits(struct ph_survey *survey);
 /* The journals whose address takes no mail (admin/operations/policy/journal_address.c). */

@@ -5,6 +5,7 @@
 #include "admin/problems/survey.h"
 #include "auth/credential/tokens.h"
 #include "auth/grant.h"
+#include "delivery/policy/rules.h"
 #include "queue/queue.h"
 
 enum { MESSAGES_MAX = 2000, DEFERRED_HOURS = 4 };
@@ -120,5 +121,25 @@ void ph_survey_queue(struct ph_survey *survey)
     for (enum fault fault = 0; fault < FAULT_COUNT; fault++) {
         add_fault(survey, &tally, fault);
         json_decref(tally.counts[fault]);
+    }
+}
+
+void ph_survey_destinations(struct ph_survey *survey)
+{
+    struct ph_arena *arena = &survey->op->arena;
+    const struct ph_rule *rule = survey->is_of_site ? ph_rules_of(survey->op->admin->accounts,
+                                                                  PH_RULE_DESTINATION, PH_BYTES(""), arena)
+                                                    : NULL;
+    for (; rule != NULL; rule = rule->next) {
+        const bool is_all = ph_bytes_eq(rule->subject, PH_BYTES(PH_RULE_SITE));
+        const char *name = is_all ? "all" : ph_arena_strdup(arena, ph_bytes_from(rule->subject, 1));
+        const char *shown = is_all ? "all destinations" : name;
+        const char *text =
+            ph_bytes_eq(rule->value, PH_BYTES(PH_DESTINATION_PAUSE))
+                ? ph_arena_printf(arena, "sending to %s is paused", shown)
+                : ph_arena_printf(arena, "permanent errors of %s are deferred (soft bounce)", shown);
+        ph_survey_add(survey, (struct ph_problem){PH_PROBLEM_DESTINATION, text, name,
+                                                  .command = ph_arena_printf(
+                                                      arena, "posthouse destination resume %s", name)});
     }
 }

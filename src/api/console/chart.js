@@ -5,7 +5,7 @@ import { card, element, note, number, table } from "./page.js";
 const SVG = "http://www.w3.org/2000/svg";
 const HEIGHT = 100;
 const BAR_MIN = 2; // so that one message is visible next to thousands
-const SERIES = [["received", "Received"], ["sent", "Sent"], ["refused", "Refused"], ["spam", "Spam"]];
+const SERIES = [["received", "Received"], ["sent", "Sent"], ["bounced", "Bounced"], ["refused", "Refused"], ["spam", "Spam"]];
 
 // In some time zones the hours begin at half past.
 function hourName(text) {
@@ -47,7 +47,7 @@ function barChart([key, title], periods, nameOf) {
 function charts(title, unit, periods, nameOf) {
   const columns = [[unit, (period) => nameOf(period.time), "title"], ...SERIES.map(([key, name]) => [name, (period) => number(period[key]), "number"])];
   const numbers = table(title, columns, periods.toReversed());
-  numbers.querySelector("table").classList.remove("wide"); // five narrow columns fit a phone
+  numbers.querySelector("table").classList.remove("wide"); // six narrow columns fit a phone
   return card(title, element("div", { class: "charts" }, SERIES.map((series) => barChart(series, periods, nameOf))),
     element("details", { class: "numbers" }, element("summary", {}, "Show as a table"), numbers));
 }
@@ -56,5 +56,5 @@ function charts(title, unit, periods, nameOf) {
 export const trafficCharts = ({ hours, days }) => [
   charts("Last 24 hours", "Hour", hours, hourName),
   charts("Last 30 days", "Day", days, dayName),
-  note("Each recipient counts once. Sent is mail to other servers, and spam is a part of received mail. Days are in UTC."),
+  note("Each recipient counts once. Sent is mail that was queued for other servers, and bounced is the part that failed. Spam is a part of received mail. Days are in UTC."),
 ];

@@ -13,6 +13,7 @@ const EVENTS = new Map(Object.entries({
   read: "", copied: "", moved: "", deleted: "", restored: "",
 }));
 const PERIODS = [["1d", "Last 24 hours"], ["1h", "Last hour"], ["7d", "Last 7 days"], ["all", "All history"]];
+const OUTCOMES = [["", "Any"], ["failed", "Bounced"], ["refused", "Refused"]];
 const RECIPIENTS_SHOWN = 3;
 const TIMELINES = 6;
 const EVENTS_SHOWN = 8;
@@ -58,7 +59,8 @@ function details(message) {
   const all = byRecipient(message.events);
   const cards = (part) => columns(part.map(([recipient, events]) => timeline(recipient, events, message)));
   return [
-    element("div", { class: "card" }, facts([["Sender", senderText(message.sender)], ["Message-ID", brief(message.message_id, 300)], ["Trace id", message.id]])),
+    element("div", { class: "card" }, facts([["Sender", senderText(message.sender)], ...(message.from ? [["From", brief(message.from, 300)]] : []),
+      ["Message-ID", brief(message.message_id, 300)], ["Trace id", message.id]])),
     cards(all.slice(0, TIMELINES)),
     all.length > TIMELINES && element("details", {}, element("summary", {}, `${all.length - TIMELINES} more recipients`), cards(all.slice(TIMELINES))),
   ];
@@ -84,11 +86,12 @@ async function oneMessage(message) {
 export async function trace(context) {
   const wanted = new URLSearchParams(location.hash.split("?")[1]).get("message");
   if (wanted) return oneMessage(wanted);
-  const [form, { sender, recipient, id, since }] = filters(context, [
+  const [form, { sender, recipient, id, outcome: only, since }] = filters(context, [
     ["sender", "From", { placeholder: "Address or domain" }], ["recipient", "To", { placeholder: "Address or domain" }],
-    ["id", "Message-ID or trace id"], ["since", "Period", { options: PERIODS }]], "Search");
+    ["id", "Message-ID or trace id"], ["outcome", "Outcome", { options: OUTCOMES }], ["since", "Period", { options: PERIODS }]], "Search");
   const isTraceId = /^[0-9a-f-]{36}$/i.test(id);
-  const found = await get("/trace", { sender, recipient, [isTraceId ? "message" : "messageId"]: id, since: since === "all" || id ? "" : since })
+  const flags = { failed: only === "failed" ? "true" : "", refused: only === "refused" ? "true" : "" };
+  const found = await get("/trace", { sender, recipient, ...flags, [isTraceId ? "message" : "messageId"]: id, since: since === "all" || id ? "" : since })
     .catch((problem) => {
       if (problem.status === 401) throw problem;
       return problem;
@@ -102,7 +105,7 @@ export async function trace(context) {
     load: local(found.messages.toReversed()),
     columns: [
       ["Time", opener, "time"],
-      ["Sender", (one) => [senderText(one.sender), detail(brief(one.message_id, 60))], "title"],
+      ["Sender", (one) => [senderText(one.sender), one.from && detail(`From: ${brief(one.from, 80)}`), detail(brief(one.message_id, 60))], "title"],
       ["Recipients", (one) => [outcomes(one), !one.id && detail(brief(one.events.at(-1).reason))]],
     ],
   }), found.more && note(`These are the newest ${found.messages.length} messages. Narrow the search to see older ones.`)];

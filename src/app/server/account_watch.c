@@ -21,8 +21,10 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "base/periodic.h"
+#include "base/problems.h"
 #include "mailauth/signer.h"
 #include "mailbox/user/move.h"
+#include "outbound/destination_rules.h"
 
 enum { FIRST_RECHECK_TICKS = 2, LAST_RECHECK_TICKS = 30, COMPLETE_AFTER_MS = 5000 };
 
@@ -138,6 +140,10 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
     if (state == PH_ACCOUNT_END_SESSIONS) {
         end_sessions(watch, user);
         return;
+    }
+    if (state == PH_RULE_DESTINATION && admin->runner != NULL) {
+        ph_runner_note_rule(admin->runner, ph_bytes_first(user, ph_bytes_find(user, '\t')));
+        ph_problems_want_check(admin->log);
     }
     ph_support_watch_check(watch->support);
     if ((effects & PH_IS_ANNOUNCED) != 0) {

@@ -106,6 +106,7 @@ static void apply_settings(struct ph_server *server, const struct ph_config *con
     const struct ph_config_root *root = config->root;
     ph_server_milters_apply(&server->milters, &prepared->milters);
     ph_server_outbound_reload(&server->outbound, &prepared->routes);
+    ph_problem_clear(&server->log, PH_PROBLEM_RELAY_LOGIN, NULL); /* its relay or user may be gone */
     ph_deliveries_set_sieve(server->layers.deliveries, &prepared->sieve);
     ph_deliveries_set_limits(server->layers.deliveries, root->outbound.user_limit_per_hour,
                              root->outbound.user_limit_per_day);

@@ -9,11 +9,41 @@
  * An address that stands for several mailboxes (a group) is one recipient, of which nobody can refuse a part: as long as one of them
  * has room, or it has an outside member, all get the message. None is lost in silence.
  */
+#include "account/domain_settings.h"
+#include "base/problems.h"
 #include "delivery/filing/filing.h"
 #include "delivery/trace.h"
 #include "mailbox/user/quota.h"
 
 static const char full[] = "the account is over quota";
+
+/* Records that USER has no room for USAGE. The quota's error starts with the name of what is full, and a domain's total quota has a
+ * problem of its own. */
+static void refuse_full(struct ph_delivery *delivery, struct ph_bytes to, struct ph_bytes user,
+                        struct ph_usage usage)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    struct ph_error cause = {0};
+    ph_outcome_refuse(delivery, to, user, full);
+    if (delivery->is_dry_run || ph_quota_look(options->mailboxes, user, &usage, &cause) != PH_EOVERQUOTA ||
+        !ph_bytes_starts(ph_bytes_str(cause.text), user) || cause.text[user.len] != ' ') {
+        return;
+    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const char *domain = ph_arena_strdup(&arena, ph_domain_of(user));
+    const char *what = usage.octets > 1 ? ph_arena_printf(&arena, "a message of %llu bytes",
+                                                          (unsigned long long)usage.octets)
+                                        : "mail";
+    ph_problem_raise(
+        options->log,
+        &(struct ph_problem){PH_PROBLEM_ACCOUNT_FULL,
+                             ph_arena_printf(&arena, "%s was refused, because %s", what, cause.text),
+                             ph_arena_strdup(&arena, user), domain,
+                             .command = ph_arena_printf(&arena, "posthouse user list --long %s", domain),
+                             .bytes = usage.octets});
+    ph_arena_fini(&arena);
+}
 
 /* ---- At RCPT ---- */
 
@@ -64,7 +94,7 @@ int ph_delivery_look_for_room(struct ph_delivery *delivery, struct ph_bytes addr
         }
     }
     for (unsigned i = 0; result == PH_EOVERQUOTA && i < targets.count; i++) {
-        ph_outcome_refuse(delivery, address, targets.list[i].user, full);
+        refuse_full(delivery, address, targets.list[i].user, usage);
     }
     return result;
 }
@@ -90,8 +120,8 @@ static int take_shared(struct ph_delivery *delivery, const struct ph_filed_copy 
     return result;
 }
 
-static int take(struct ph_delivery *delivery, struct ph_delivery_target *target, uint64_t octets,
-                enum ph_quota_how how)
+static struct ph_usage usage_of(struct ph_delivery *delivery, const struct ph_delivery_target *target,
+                                uint64_t octets)
 {
     const struct ph_filed_copy *first = target->filing == NULL ? NULL : target->filing->copies;
     struct ph_buf trace = PH_BUF(PH_COPY_TRACE_BYTES_MAX);
@@ -105,6 +135,14 @@ static int take(struct ph_delivery *delivery, struct ph_delivery_target *target,
             usage.octets += copy->header.ptr != NULL ? size_of_edited(delivery, copy) : octets;
         }
     }
+    return usage;
+}
+
+static int take(struct ph_delivery *delivery, struct ph_delivery_target *target, uint64_t octets,
+                enum ph_quota_how how)
+{
+    const struct ph_filed_copy *first = target->filing == NULL ? NULL : target->filing->copies;
+    const struct ph_usage usage = usage_of(delivery, target, octets);
     how = target->ignores_quota ? PH_QUOTA_PASS : how;
     const int result = usage.messages == 0
                            ? PH_OK
@@ -193,7 +231,8 @@ int ph_delivery_take_room(struct ph_delivery *delivery, uint64_t octets)
     for (unsigned i = 0; i < delivery->targets.count; i++) {
         const struct ph_delivery_target *target = &delivery->targets.list[i];
         if (target->is_full) {
-            ph_outcome_refuse(delivery, ph_filing_named_as(delivery, target), target->target.user, full);
+            refuse_full(delivery, ph_filing_named_as(delivery, target), target->target.user,
+                        usage_of(delivery, target, octets));
         }
     }
     return result;

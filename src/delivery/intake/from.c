@@ -6,6 +6,7 @@
 #include "delivery/intake/from.h"
 
 #include "account/address.h"
+#include "base/utf8.h"
 #include "delivery/newline.h"
 #include "mime/encoded_word.h"
 #include "mime/header.h"
@@ -25,6 +26,24 @@ const char *ph_from_domain(struct ph_bytes header, struct ph_arena *arena)
         if (address.kind == PH_MIME_ADDRESS_MAILBOX &&
             ph_domain_canonical(address.host, arena, &domain, NULL) == PH_OK) {
             return ph_arena_strdup(arena, domain);
+        }
+    }
+    return NULL;
+}
+
+const char *ph_from_address(struct ph_bytes header, struct ph_arena *arena)
+{
+    struct ph_bytes value;
+    struct ph_mime_address address;
+    if (!ph_header_find(header, PH_BYTES("From"), &value)) {
+        return NULL;
+    }
+    struct ph_mime_address_reader reader = ph_mime_addresses(ph_bytes_first(value, VALUE_BYTES_MAX));
+    while (ph_mime_address_next(&reader, arena, &address)) {
+        if (address.kind == PH_MIME_ADDRESS_MAILBOX && address.mailbox.len > 0 && address.host.len > 0) {
+            const struct ph_bytes text = ph_mime_address_text(&address, arena);
+            return text.len <= PH_ENVELOPE_ADDRESS_MAX && ph_utf8_is_valid(text) ? (const char *)text.ptr
+                                                                                 : NULL;
         }
     }
     return NULL;

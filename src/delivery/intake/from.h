@@ -11,6 +11,9 @@
 /* Returns the canonical domain of the first From address, in ARENA, or NULL. */
 const char *ph_from_domain(struct ph_bytes header, struct ph_arena *arena);
 
+/* Returns the first From address, without its display name, in ARENA. NULL: there is none that could be in an envelope. */
+const char *ph_from_address(struct ph_bytes header, struct ph_arena *arena);
+
 /* Returns the mailbox ADDRESS as local@domain, in ARENA. */
 struct ph_bytes ph_mime_address_text(const struct ph_mime_address *address, struct ph_arena *arena);
 

@@ -4,6 +4,7 @@
 
 #include "account/domain_settings.h"
 #include "delivery/filter/spam_header.h"
+#include "delivery/intake/from.h"
 #include "delivery/intake/sender.h"
 #include "delivery/trace.h"
 
@@ -83,10 +84,11 @@ static int read_header(struct ph_delivery *delivery)
     return PH_OK;
 }
 
-/* Keeps the Message-ID for the log, without the white space of a folded field. */
-static void keep_message_id(struct ph_delivery *delivery, struct ph_bytes header)
+void ph_intake_identify(struct ph_delivery *delivery, struct ph_bytes header)
 {
     struct ph_bytes value;
+    const char *from = ph_from_address(header, &delivery->arena);
+    delivery->origin.by.from = ph_bytes_ieq(ph_bytes_str(from), delivery->sender) ? NULL : from;
     if (!ph_header_find(header, PH_BYTES("Message-ID"), &value)) {
         return;
     }
@@ -103,8 +105,9 @@ static void keep_message_id(struct ph_delivery *delivery, struct ph_bytes header
 void ph_intake_read_message_id(struct ph_delivery *delivery)
 {
     struct ph_bytes fields;
-    if (delivery->origin.by.message_id == NULL && ph_delivery_header(delivery, &fields, NULL) == PH_OK) {
-        keep_message_id(delivery, fields);
+    if (delivery->origin.by.message_id == NULL && delivery->origin.by.from == NULL &&
+        ph_delivery_header(delivery, &fields, NULL) == PH_OK) {
+        ph_intake_identify(delivery, fields);
     }
 }
 
@@ -179,7 +182,7 @@ int ph_intake_accept_header(struct ph_delivery *delivery)
     if (result != PH_OK) {
         return result;
     }
-    keep_message_id(delivery, delivery->header);
+    ph_intake_identify(delivery, delivery->header);
     if (delivery->origin.by.message_id == NULL && ph_delivery_has(delivery, PH_ORIGIN_COMPLETED)) {
         delivery->origin.by.message_id =
             ph_arena_printf(&delivery->arena, "<%s@%s>", delivery->id_text, options->hostname);

@@ -22,7 +22,9 @@ int ph_intake_refresh(struct ph_delivery *delivery) PH_MUST_USE;
 /* Checks the author (PH_EDENIED), removes Bcc and the server's own fields, and sets the delivery's header, Message-ID and spam verdict. */
 int ph_intake_accept_header(struct ph_delivery *delivery) PH_MUST_USE;
 bool ph_header_is_bcc(const struct ph_header_field *field);
-/* Sets only the Message-ID, of a message that does not get that far. */
+/* Keeps the Message-ID and the From address of HEADER for the log and the history. */
+void ph_intake_identify(struct ph_delivery *delivery, struct ph_bytes header);
+/* Does only that, for a message that does not get as far as ph_intake_accept_header. */
 void ph_intake_read_message_id(struct ph_delivery *delivery);
 /* PH_ECONFLICT: the message has too many Received fields, or has been with every recipient. */
 int ph_intake_check_loops(struct ph_delivery *delivery) PH_MUST_USE;

@@ -44,6 +44,7 @@ static void describe_origin(const struct ph_delivery *delivery, struct ph_queue_
     struct ph_queue_origin *origin = &message->origin;
     origin->entry = delivery->origin.entry;
     origin->message_id = by->message_id;
+    origin->from = ph_bytes_str(by->from);
     snprintf(origin->trace, sizeof origin->trace, "%s", by->trace);
     if (by->peer != NULL && by->peer->family == PH_ADDRESS_IP) {
         char text[PH_ADDRESS_TEXT_MAX];

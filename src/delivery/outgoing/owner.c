@@ -7,6 +7,7 @@
 
 #include "account/customers.h"
 #include "account/domain_settings.h"
+#include "base/problems.h"
 #include "delivery/policy/rules.h"
 #include "queue/queue.h"
 
@@ -40,11 +41,31 @@ bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes o
     return owner.len > 0 && ph_user_is_blocked(delivery->shared->options.accounts, owner);
 }
 
+static void report_used_share(const struct ph_deliveries_options *options, struct ph_bytes owner)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const char *name = ph_arena_strdup(&arena, owner);
+    const char *text = ph_arena_printf(
+        &arena,
+        "%s has used its share of the queue, so its further outgoing mail is refused or not forwarded",
+        name[0] == '@' ? name + 1 : name);
+    ph_problem_raise(options->log, &(struct ph_problem){PH_PROBLEM_QUEUE_SHARE, text, name,
+                                                        ph_arena_strdup(&arena, ph_domain_of(owner)),
+                                                        .bytes = options->sending.owner_bytes});
+    ph_arena_fini(&arena);
+}
+
 bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes owner)
 {
     const struct ph_sending_options *sending = &delivery->shared->options.sending;
-    return sending->owner_bytes > 0 && sending->queue != NULL && delivery->outgoing.resumed == NULL &&
-           ph_queue_owner_bytes(sending->queue, owner) >= sending->owner_bytes;
+    const bool is_used = sending->owner_bytes > 0 && sending->queue != NULL &&
+                         delivery->outgoing.resumed == NULL &&
+                         ph_queue_owner_bytes(sending->queue, owner) >= sending->owner_bytes;
+    if (is_used && !delivery->is_dry_run) {
+        report_used_share(&delivery->shared->options, owner);
+    }
+    return is_used;
 }
 
 /* A forward is withheld instead (forwarding.c). A report must leave, so that the mail that it is about can leave the queue. */

@@ -20,7 +20,7 @@ struct ph_bytes ph_owner_of_target(const struct ph_delivery *delivery, struct ph
                                    struct ph_bytes forwarder, struct ph_bytes source);
 /* Reports whether OWNER or its domain is suspended. A lockdown suspends too. */
 bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes owner);
-/* Reports whether OWNER has as much mail in the queue as it may. Never for mail that was in the queue before. */
+/* Reports whether OWNER has as much mail in the queue as it may, and raises that as a problem. Never for mail that was in the queue before. */
 bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes owner);
 /* Refuses ADDRESS temporarily, with PH_EOVERQUOTA, if the owner of one of its outside copies has used its share. */
 int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address,

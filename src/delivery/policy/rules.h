@@ -17,6 +17,7 @@
  *     PH_RULE_RETENTION   SCOPE                       mailboxes (retention.h)            days, or "never"
  *     PH_RULE_ROUTE       ADDRESS or DOMAIN           empty                              the next hop
  *     PH_RULE_RELAY       ADDRESS or DOMAIN, outside  empty                              PH_RULE_YES
+ *     PH_RULE_DESTINATION DOMAIN or PH_RULE_SITE      empty                              PH_DESTINATION_PAUSE or _SOFT_BOUNCE
  *
  * A next hop is "smtp:HOST:PORT", "lmtp:HOST:PORT", "lmtp:unix:PATH", or "default" for outbound.routes and the MX records.
  * Results are in ARENA or borrowed from the arguments. Threads: any. Only ph_rule_set and ph_term_has_user block.
@@ -31,6 +32,8 @@
 #define PH_RULE_YES "1"
 /* The allow entry that users make themselves. It only keeps mail out of Junk. */
 #define PH_SENDER_NOT_SPAM "not-spam"
+#define PH_DESTINATION_PAUSE "pause"
+#define PH_DESTINATION_SOFT_BOUNCE "soft-bounce"
 
 struct ph_rule {
     struct ph_bytes subject;

@@ -106,8 +106,12 @@ static void find_routes(struct ph_attempt *attempt, const unsigned *recipients, 
         do {
             ph_array_push(&batch->recipients, targets[at++].recipient);
         } while (at < count && compare_lookups(first, &targets[at]) == 0);
-        ph_router_find(attempt->runner->options.router, sender, first->domain, ph_bytes_str(first->hop),
-                       on_route, batch);
+        if (ph_recipient_is_paused(attempt, first->recipient)) {
+            on_route(batch, NULL, &ph_paused_result);
+        } else {
+            ph_router_find(attempt->runner->options.router, sender, first->domain, ph_bytes_str(first->hop),
+                           on_route, batch);
+        }
     }
     free(targets);
     ph_arena_fini(&arena);
@@ -169,6 +173,7 @@ void ph_attempt_begin(struct ph_runner *runner, struct ph_queue_item *item)
     attempt->has_warned = message->has_delay_warning;
     for (unsigned i = 0; i < message->recipient_count; i++) {
         attempt->recipients[i].last_reply = ph_report_hash_reply(&message->recipients[i].result);
+        attempt->recipients[i].was_refused = message->recipients[i].result.reply[0] == '5';
     }
     attempt->job.run = ph_attempt_deliver_local;
     if (!ph_delivery_needs_resuming(message) || !ph_runner_submit(runner, &attempt->job, attempt->is_fresh)) {

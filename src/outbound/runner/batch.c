@@ -187,6 +187,20 @@ void ph_batch_record(struct ph_batch *batch, const struct ph_queue_outcome *outc
     free(stored);
 }
 
+void ph_batch_conclude(struct ph_batch *batch, const struct ph_queue_outcome *outcomes, size_t count,
+                       const struct ph_smtp_result *result, bool is_relay)
+{
+    struct ph_queue_outcome *applied = ph_alloc(count * sizeof *applied);
+    for (size_t i = 0; i < count; i++) {
+        applied[i] = outcomes[i];
+        ph_refusals_note(batch->attempt, &applied[i], is_relay, result != NULL && result->is_sender_refused);
+        ph_outcome_apply_soft_bounce(batch->attempt, &applied[i]);
+        ph_report_outcome(batch->attempt, &applied[i], false, result == NULL ? NULL : result->tls);
+    }
+    ph_batch_record(batch, applied, count, result != NULL && !result->has_dsn);
+    free(applied);
+}
+
 /* ---- Batches that end without a transaction ---- */
 
 bool ph_batches_can_record_unsent(const struct ph_runner *runner)
@@ -210,9 +224,8 @@ static void record_reason(struct ph_batch *batch)
     struct ph_queue_outcome *outcomes = ph_alloc(count * sizeof *outcomes);
     for (size_t i = 0; i < count; i++) {
         outcomes[i] = (struct ph_queue_outcome){batch->recipients.items[i], *batch->reason};
-        ph_report_outcome(batch->attempt, &outcomes[i], false, NULL);
     }
-    ph_batch_record(batch, outcomes, count, false);
+    ph_batch_conclude(batch, outcomes, count, NULL, false);
     free(outcomes);
 }
 

@@ -439,10 +439,7 @@ static void on_result(void *ctx, struct ph_smtp_client *client, const struct ph_
     }
     connection->transactions++;
     ph_runner_unlock(runner);
-    for (size_t i = 0; i < count; i++) {
-        ph_report_outcome(batch->attempt, &result->outcomes[i], false, result->tls);
-    }
-    ph_batch_record(batch, result->outcomes, count, !result->has_dsn);
+    ph_batch_conclude(batch, result->outcomes, count, result, connection->route->is_relay);
 }
 
 static void continue_after_record(struct ph_outgoing *connection)

@@ -221,6 +221,9 @@ static void send_on_idle_connections(struct ph_destination *destination, uint64_
 {
     while (destination->idle.count > 0 && has_mail(destination) && ph_limiter_get_turn(destination, now_us)) {
         struct ph_batch *batch = next_batch(destination);
+        if (ph_batch_defer_paused(batch)) {
+            continue;
+        }
         if (ph_queue_may_send(destination->runner->options.queue, batch->attempt->item)) {
             ph_limiter_use_turn(destination, now_us);
             ph_outgoing_send(destination, batch);

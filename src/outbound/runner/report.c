@@ -4,6 +4,7 @@
  */
 #include "account/domain_settings.h"
 #include "account/identity.h"
+#include "delivery/counting.h"
 #include "mailbox/history.h"
 #include "outbound/runner/runner-private.h"
 
@@ -69,9 +70,9 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
                            enum ph_runner_result result)
 {
     const struct ph_queue_message *message = attempt->message;
-    const struct ph_by by = {.protocol = "server",
-                             .trace = message->origin.trace[0] == '\0' ? NULL : message->origin.trace,
-                             .message_id = message->origin.message_id};
+    struct ph_by by = {.protocol = "server",
+                       .trace = message->origin.trace[0] == '\0' ? NULL : message->origin.trace,
+                       .message_id = message->origin.message_id};
     const struct ph_access server = {.is_administrator = true, .by = &by};
     /* The sender's history must not show where another customer's address leads. */
     const bool is_senders =
@@ -88,6 +89,7 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
     struct ph_arena arena;
     struct ph_bytes name;
     ph_arena_init(&arena, 0);
+    by.from = message->origin.from.len == 0 ? NULL : ph_arena_strdup(&arena, message->origin.from);
     const bool exists = ph_identity_follow(ph_accounts_states(attempt->runner->options.accounts),
                                            ph_bytes_str(user), message->queued_us, &arena, &name);
     const struct ph_history_event event = {
@@ -115,8 +117,11 @@ void ph_report_outcome(struct ph_attempt *attempt, const struct ph_queue_outcome
     count(attempt->runner, &attempt->runner->stats.results[result]);
     add_to_history(attempt, outcome, result);
     log_outcome(attempt, outcome, result, tls);
-    if (result >= PH_RUNNER_FAILED && attempt->message->sender[0] == '\0' &&
-        attempt->message->origin.entry != PH_ENTRY_JOURNAL) {
+    const bool has_bounced = result >= PH_RUNNER_FAILED && attempt->message->origin.entry != PH_ENTRY_JOURNAL;
+    if (has_bounced && !attempt->runner->is_ended) {
+        ph_counting_bounced(attempt->runner->options.deliveries, attempt->message);
+    }
+    if (has_bounced && attempt->message->sender[0] == '\0') {
         ph_report_notice(attempt, PH_RUNNER_NOTICE_DROPPED, NULL,
                          "the undeliverable message has an empty sender, so no bounce is sent");
     }

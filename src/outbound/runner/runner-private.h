@@ -14,6 +14,7 @@
 #define PH_OUTBOUND_RUNNER_PRIVATE_H
 
 #include "base/array.h"
+#include "base/cache.h"
 #include "base/jobs.h"
 #include "base/map.h"
 #include "base/spool.h"
@@ -56,10 +57,12 @@ struct ph_runner {
     struct ph_fair_list unsent;   /* batches that end without a transaction */
     unsigned unsent_writing;      /* how many of those are being recorded */
     struct ph_runner_stats stats; /* `connections` is also used for the global limit */
+    struct ph_cache refusals;     /* by destination (refusals.c) */
 };
 
 struct ph_attempt_recipient {
     uint32_t last_reply; /* a hash of the reply before this attempt */
+    bool was_refused;    /* that reply had a permanent code */
     bool has_failed;     /* permanently, but it stays pending in the queue until the DSN is stored */
 };
 
@@ -175,6 +178,9 @@ void ph_batch_give_up(struct ph_batch *batch, const struct ph_queue_result *reas
  * write in `writing`. REPORTS_SUCCESS: no other server or layer honours NOTIFY=SUCCESS. */
 void ph_batch_record(struct ph_batch *batch, const struct ph_queue_outcome *outcomes, size_t count,
                      bool reports_success);
+/* Applies soft bounces to the outcomes of sending, reports them, and then does the same. RESULT is NULL if there was no transaction. */
+void ph_batch_conclude(struct ph_batch *batch, const struct ph_queue_outcome *outcomes, size_t count,
+                       const struct ph_smtp_result *result, bool is_relay);
 /* Locked. */
 bool ph_batches_can_record_unsent(const struct ph_runner *runner);
 /* Records a limited number of unsent batches. For the scheduler. */
@@ -200,6 +206,27 @@ void ph_destination_pause(struct ph_destination *destination);
 void ph_destination_back_off(struct ph_destination *destination, const struct ph_queue_result *reason);
 /* Moves all waiting batches to `unsent`. Each destination is freed with its last connection. */
 void ph_destinations_abandon(struct ph_runner *runner);
+
+/* ---- destination_rules.c ---- */
+
+extern const struct ph_queue_result ph_paused_result;
+
+/* Returns the canonical domain of ADDRESS; empty for an address literal or an invalid name. */
+struct ph_bytes ph_recipient_domain(const char *address, struct ph_arena *arena);
+bool ph_recipient_is_paused(const struct ph_attempt *attempt, unsigned recipient);
+/* Locked. Defers the recipients of BATCH that were paused while it waited. True: those were all, and BATCH is freed. */
+bool ph_batch_defer_paused(struct ph_batch *batch);
+/* Makes a permanent failure temporary, if a rule says so. */
+void ph_outcome_apply_soft_bounce(const struct ph_attempt *attempt, struct ph_queue_outcome *outcome);
+/* Retries the mail whose pause ended while the server was stopped. */
+void ph_runner_retry_resumed(struct ph_runner *runner);
+
+/* ---- refusals.c ---- */
+
+void ph_refusals_init(struct ph_runner *runner);
+/* Raises or ends the problems that OUTCOME shows. IS_TO_MAIL: it is the reply to MAIL. */
+void ph_refusals_note(const struct ph_attempt *attempt, const struct ph_queue_outcome *outcome, bool is_relay,
+                      bool is_to_mail);
 
 /* ---- limiter.c; all locked. Without limits on its route, a destination never waits. ---- */
 

@@ -101,6 +101,7 @@ void ph_runner_unref(struct ph_runner *runner)
 {
     if (atomic_fetch_sub(&runner->references, 1) == 1) {
         ph_map_fini(&runner->destinations, NULL);
+        ph_cache_fini(&runner->refusals);
         ph_cond_fini(&runner->quiet);
         pthread_mutex_destroy(&runner->lock);
         ph_cond_fini(&runner->bell.rung);
@@ -174,6 +175,7 @@ int ph_runner_new(const struct ph_runner_options *options, struct ph_runner **ou
     ph_cond_init(&runner->bell.rung);
     pthread_mutex_init(&runner->lock, NULL);
     ph_cond_init(&runner->quiet);
+    ph_refusals_init(runner);
     int result = PH_OK;
     for (unsigned i = 0; result == PH_OK && i < 2; i++) {
         result = ph_jobs_new(JOB_THREADS, UINT_MAX, "ph-bounces", &runner->jobs[i], err);
@@ -194,6 +196,7 @@ int ph_runner_new(const struct ph_runner_options *options, struct ph_runner **ou
 
 void ph_runner_start(struct ph_runner *runner)
 {
+    ph_runner_retry_resumed(runner);
     ph_runner_lock(runner);
     runner->is_started = true;
     ph_runner_unlock(runner);

@@ -9,6 +9,7 @@
 
 #include "auth/auth.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "outbound/smtp/client-private.h"
 
 enum {
@@ -37,6 +38,22 @@ static enum mechanism mechanism_of(const struct ph_smtp_client *client)
         return XOAUTH2;
     }
     return ph_smtp_client_has(client, PH_REMOTE_AUTH_PLAIN) ? PLAIN : LOGIN;
+}
+
+/* ---- The problem ---- */
+
+static const char *problem_subject(struct ph_smtp_client *client)
+{
+    return ph_arena_printf(&client->arena, "%s login %s", client->host->name, client->host->user);
+}
+
+static enum ph_step fail_login(struct ph_smtp_client *client, struct ph_queue_result failure)
+{
+    const char *text = ph_arena_printf(&client->arena, "cannot log in to the relay %s as %s: %s",
+                                       client->host->name, client->host->user, failure.reply);
+    ph_problem_raise(ph_conn_logger(client->conn),
+                     &(struct ph_problem){PH_PROBLEM_RELAY_LOGIN, text, problem_subject(client)});
+    return ph_smtp_client_give_up(client, failure);
 }
 
 /* ---- Responses ---- */
@@ -130,9 +147,9 @@ static enum ph_step get_token(struct ph_smtp_client *client)
     if (result == PH_EBUSY) {
         return ph_smtp_client_expect(client, PH_CLIENT_AUTH);
     }
-    return ph_smtp_client_give_up(client, ph_smtp_local_result(client, "4.7.0",
-                                                               "cannot get an OAuth token from %.160s: %s",
-                                                               client->host->token_url, err.text));
+    return fail_login(client,
+                      ph_smtp_local_result(client, "4.7.0", "cannot get an OAuth token from %.160s: %s",
+                                           client->host->token_url, err.text));
 }
 
 /* A token can be revoked before it expires. */
@@ -157,9 +174,8 @@ enum ph_step ph_smtp_login_begin(struct ph_smtp_client *client)
         mechanism == XOAUTH2 ? "does not offer AUTH XOAUTH2" : "offers neither AUTH PLAIN nor AUTH LOGIN";
     const char *advice =
         ph_smtp_client_has(client, PH_REMOTE_AUTH_XOAUTH2) ? "; set relay_oauth_url to use XOAUTH2" : "";
-    return ph_smtp_client_give_up(client,
-                                  ph_smtp_local_result(client, "4.7.0", "authentication failed: %s %s%s",
-                                                       client->host->name, problem, advice));
+    return fail_login(client, ph_smtp_local_result(client, "4.7.0", "authentication failed: %s %s%s",
+                                                   client->host->name, problem, advice));
 }
 
 enum ph_step ph_smtp_login_woken(struct ph_smtp_client *client)
@@ -173,6 +189,7 @@ enum ph_step ph_smtp_login_reply(struct ph_smtp_client *client)
         return ph_smtp_client_give_up(client, ph_smtp_deferring_result(client));
     }
     if (client->reply.code == 235) {
+        ph_problem_clear(ph_conn_logger(client->conn), PH_PROBLEM_RELAY_LOGIN, problem_subject(client));
         return ph_smtp_client_become_ready(client);
     }
     if (client->reply.code == 334 && client->login.step < mechanisms[mechanism_of(client)].responses) {
@@ -182,5 +199,5 @@ enum ph_step ph_smtp_login_reply(struct ph_smtp_client *client)
         return get_token(client);
     }
     hide_echo(client);
-    return ph_smtp_client_give_up(client, ph_smtp_deferring_result(client));
+    return fail_login(client, ph_smtp_deferring_result(client));
 }

@@ -55,6 +55,26 @@ static bool parse_path(int (*parse)(struct ph_bytes *, struct ph_smtp_path *), c
     return parse(&rest, out_path) == PH_OK && rest.len == 0;
 }
 
+static struct ph_bytes claimed(struct ph_pickup_attempt *attempt, const char *address)
+{
+    struct ph_arena *arena = &attempt->submission.arena;
+    return ph_smtp_claimed_address(ph_bytes_str(ph_arena_printf(arena, "<%s>", address)), arena);
+}
+
+/* Refuses the message for all recipients, before its content. */
+static void refuse_envelope(struct ph_pickup_attempt *attempt, struct ph_delivery *delivery,
+                            enum ph_smtp_reply reply)
+{
+    struct ph_log_line line;
+    fail_all(attempt, result_of(attempt, reply, false));
+    ph_delivery_note(delivery, "refused", PH_BYTES(""), ph_smtp_reply_text(reply));
+    ph_pickup_log(attempt, &line, PH_LOG_INFO, "sender");
+    ph_log_bytes(&line, "sender", claimed(attempt, attempt->submission.sender));
+    ph_log_u64(&line, "reply", ph_smtp_reply_code(reply));
+    ph_log_str(&line, "result", ph_smtp_reply_text(reply));
+    ph_log_end(&line);
+}
+
 static enum ph_smtp_reply check_envelope(struct ph_pickup_attempt *attempt, struct ph_smtp_path *out_sender)
 {
     struct ph_local_submission *submission = &attempt->submission;
@@ -79,6 +99,8 @@ int ph_pickup_add_address(struct ph_pickup_attempt *attempt, struct ph_delivery 
 {
     struct ph_smtp_path path;
     if (!parse_path(ph_smtp_parse_forward_path, address, &attempt->submission.arena, &path)) {
+        ph_delivery_note(delivery, "refused", claimed(attempt, address),
+                         ph_smtp_reply_text(PH_SMTP_REPLY_BAD_RECIPIENT));
         return ph_fail(err, PH_EINVALID, "not an address");
     }
     return ph_delivery_add_recipient(delivery, ph_smtp_path_address(&path), out_index, err);
@@ -191,6 +213,8 @@ static void send_content(struct ph_pickup_attempt *attempt, struct ph_delivery *
         ph_smtp_local_trace(attempt->uid, &submission->arena, &trace);
         result = ph_delivery_finish(delivery, &trace);
         err = *ph_delivery_error(delivery);
+    } else {
+        ph_delivery_note(delivery, "refused", PH_BYTES(""), err.text);
     }
     err.code = result;
     const char *success = ph_delivery_has_recipients(delivery) ? "stored" : "discarded";
@@ -253,9 +277,9 @@ int ph_pickup_deliver(struct ph_pickup_attempt *attempt, int fd, struct ph_error
     reply = result == PH_ELIMIT ? PH_SMTP_REPLY_TOO_LARGE : reply;
     const struct ph_origin origin = {.entry = PH_ENTRY_SENDMAIL,
                                      .account = ph_bytes_str(ph_smtp_local_account(attempt->uid, arena))};
-    struct ph_delivery *delivery =
-        ph_delivery_new(attempt->options->context->deliveries, &origin,
-                        reply == PH_SMTP_NO_REPLY ? ph_smtp_path_address(&sender) : PH_BYTES(""));
+    struct ph_delivery *delivery = ph_delivery_new(
+        attempt->options->context->deliveries, &origin,
+        reply == PH_SMTP_NO_REPLY ? ph_smtp_path_address(&sender) : claimed(attempt, submission->sender));
     attempt->trace = ph_arena_strdup(arena, ph_bytes_str(ph_delivery_id(delivery)));
     if (reply == PH_SMTP_NO_REPLY) {
         ph_delivery_expect(delivery, submission->size);
@@ -264,7 +288,7 @@ int ph_pickup_deliver(struct ph_pickup_attempt *attempt, int fd, struct ph_error
         reply = add_recipients(attempt, delivery);
     }
     if (reply != PH_SMTP_NO_REPLY) {
-        fail_all(attempt, result_of(attempt, reply, false));
+        refuse_envelope(attempt, delivery, reply);
     } else if (ph_delivery_recipient_count(delivery) > 0) {
         send_content(attempt, delivery);
     }

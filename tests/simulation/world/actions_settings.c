@@ -29,6 +29,10 @@ static const struct setting {
      "routed.example"},
     {"relay-recipient", "relay-recipient add relayed.example", "relay-recipient remove relayed.example",
      "relay-recipient list", "relayed.example"},
+    {"pause", "destination pause " SIM_OUTSIDE_DOMAIN, "destination resume " SIM_OUTSIDE_DOMAIN,
+     "destination list", SIM_OUTSIDE_DOMAIN},
+    {"soft-bounce", "destination soft-bounce all", "destination resume all", "destination list",
+     "soft-bounce"},
     {"token", "token create marker --scope metrics", "token revoke marker", "token list", "marker"},
 };
 enum { SETTING_COUNT = sizeof settings / sizeof settings[0] };
@@ -156,6 +160,17 @@ static bool was_set(const struct setting *setting)
         }
     }
     return false;
+}
+
+void sim_resume_destinations(void)
+{
+    for (const struct setting *setting = settings; setting < settings + SETTING_COUNT; setting++) {
+        if (sim_starts(setting->on, "destination ") && was_set(setting)) {
+            struct sim_event *event = begin(0, setting->off, NULL);
+            sim_effect(event, SIM_SETTING, setting->name, SIM_OFF);
+            (void)sim_admin_event(event, NULL);
+        }
+    }
 }
 
 void sim_audit_settings(unsigned server, const char *name)

@@ -392,6 +392,7 @@ void sim_audit(void)
     sim_await_calm();
     sim_history.is_auditing = true;
     try_all_secrets();
+    sim_resume_destinations();
     for (unsigned server = 0; server < 2; server++) {
         (void)sim_admin(server, "queue release --all", NULL);
     }

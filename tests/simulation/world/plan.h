@@ -79,6 +79,8 @@ const struct sim_event *sim_user_remove(unsigned server, const char *name);
 void sim_release_holds(unsigned server, const char *name);
 /* Checks the settings of the user NAME, or with NULL those of the site. */
 void sim_audit_settings(unsigned server, const char *name);
+/* Ends the pauses and soft bounces, so that queued mail reaches its outcome. */
+void sim_resume_destinations(void);
 
 /* Waits until no step is running and no fault has an effect. */
 void sim_await_calm(void);

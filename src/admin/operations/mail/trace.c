@@ -37,7 +37,9 @@ static int take_match(void *ctx, json_t *event)
     /* The line may have had the id in text that a sender chose. */
     const bool has_id =
         id.len == 0 || ph_bytes_eq(key, id) || ph_bytes_eq(ph_history_text(event, "message"), id);
-    if (has_id && ph_history_lookup(selection->seen, key) == NULL &&
+    /* A server of an earlier release may ignore this filter. */
+    const bool is_wanted = ph_trace_filter_has_event(selection->filter, ph_history_text(event, "event"));
+    if (has_id && is_wanted && ph_history_lookup(selection->seen, key) == NULL &&
         ph_history_is_visible(&selection->filter->grant, selection->accounts, event)) {
         json_object_setn_new(selection->seen, (const char *)key.ptr, key.len, json_true());
         json_array_append_new(selection->matches, json_copy(event));
@@ -127,16 +129,20 @@ static int collect(struct ph_operation *op, struct ph_history_peers *peers, json
 static void inherit(json_t *message, const json_t *event)
 {
     json_t *sender = json_object_get(event, "sender");
-    json_t *message_id = json_object_get(event, "message_id");
     json_t *known = json_object_get(message, "sender");
     if (sender != NULL &&
         (known == NULL || (json_string_length(known) == 0 && json_string_length(sender) > 0))) {
         json_object_set(message, "sender", sender);
         json_object_del(message, "message_id");
+        json_object_del(message, "from");
     }
-    if (message_id != NULL && json_object_get(message, "message_id") == NULL &&
-        json_equal(sender, json_object_get(message, "sender"))) {
-        json_object_set(message, "message_id", message_id);
+    static const char *const fields[] = {"message_id", "from"};
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        json_t *value = json_object_get(event, fields[i]);
+        if (value != NULL && json_object_get(message, fields[i]) == NULL &&
+            json_equal(sender, json_object_get(message, "sender"))) {
+            json_object_set(message, fields[i], value);
+        }
     }
 }
 

@@ -57,12 +57,21 @@ static bool is_in_range(const struct ph_history_line *line, const struct ph_time
            (uint64_t)unix_ms * 1000 < range->until_us;
 }
 
+bool ph_trace_filter_has_event(const struct ph_trace_filter *filter, struct ph_bytes event)
+{
+    return filter->events.len == 0 || ph_bytes_has_word(filter->events, event);
+}
+
 bool ph_trace_filter_matches(const struct ph_trace_filter *filter, const struct ph_history_line *line)
 {
-    return (filter->id.len == 0 ||
+    struct ph_bytes event;
+    (void)ph_history_line_member(line, "event", &event);
+    return ph_trace_filter_has_event(filter, event) &&
+           (filter->id.len == 0 ||
             memmem(line->text.ptr, line->text.len, filter->id.ptr, filter->id.len) != NULL) &&
            (filter->message_id.len == 0 || has_message_id(line, filter->message_id)) &&
-           (filter->from.len == 0 || has_address(line, "sender", filter->from)) &&
+           (filter->from.len == 0 || has_address(line, "sender", filter->from) ||
+            has_address(line, "from", filter->from)) &&
            (filter->to.len == 0 || has_recipient(line, filter->to)) && is_of_delivery(line) &&
            is_in_range(line, &filter->range);
 }
@@ -108,6 +117,12 @@ static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
         ph_uri_encode(value, &query);
         count++;
     }
+    const bool has_failed = ph_op_flag(op, "failed");
+    const bool has_refused = ph_op_flag(op, "refused");
+    ph_buf_printf(&query, "%s%s", has_failed ? "&failed=true" : "", has_refused ? "&refused=true" : "");
+    filter->events = ph_bytes_trim(ph_bytes_str(ph_arena_printf(
+        &op->arena, "%s%s", has_failed ? "failed expired " : "", has_refused ? "refused" : "")));
+    count += filter->events.len > 0;
     if (ph_grant_is_limited(&filter->grant)) {
         ph_buf_str(&query, "&domain=");
         ph_uri_encode(filter->grant.domains, &query);
@@ -117,8 +132,8 @@ static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
     ph_buf_fini(&query);
     if (result == PH_OK && count == 0) {
         return ph_fail(op->err, PH_EINVALID, "expected an id or a filter: %s",
-                       for_caller(op, "--message-id, --from, --to, --since or --until",
-                                  "messageId, sender, recipient, since or until"));
+                       for_caller(op, "--message-id, --from, --to, --failed, --refused, --since or --until",
+                                  "messageId, sender, recipient, failed, refused, since or until"));
     }
     return result;
 }

@@ -12,6 +12,7 @@ struct ph_trace_filter {
     struct ph_bytes message_id; /* without angle brackets */
     struct ph_bytes from;       /* an address, a domain or "<>" */
     struct ph_bytes to;         /* an address or a domain */
+    struct ph_bytes events;     /* their names, separated by spaces */
     struct ph_time_range range;
     struct ph_grant grant; /* has the domains of the caller, also if another server asks for it */
     unsigned limit;        /* of messages */
@@ -21,6 +22,7 @@ struct ph_trace_filter {
 
 /* PH_EINVALID: a wrong value, or no filter at all. */
 int ph_trace_filter_read(struct ph_operation *op, struct ph_trace_filter *out_filter) PH_MUST_USE;
+bool ph_trace_filter_has_event(const struct ph_trace_filter *filter, struct ph_bytes event);
 bool ph_trace_filter_matches(const struct ph_trace_filter *filter, const struct ph_history_line *line);
 
 #endif

@@ -12,10 +12,11 @@ static json_t *describe(const struct ph_statistics_period *periods, size_t count
     for (size_t i = 0; i < count; i++) {
         const uint64_t *counts = periods[i].counts;
         json_array_append_new(
-            list, json_pack("{s:o, s:I, s:I, s:I, s:I}", "time", ph_op_date(periods[i].start_ms), "received",
-                            (json_int_t)counts[PH_STAT_RECEIVED], "sent", (json_int_t)counts[PH_STAT_SENT],
-                            "refused", (json_int_t)counts[PH_STAT_REFUSED], "spam",
-                            (json_int_t)counts[PH_STAT_SPAM]));
+            list,
+            json_pack("{s:o, s:I, s:I, s:I, s:I, s:I}", "time", ph_op_date(periods[i].start_ms), "received",
+                      (json_int_t)counts[PH_STAT_RECEIVED], "sent", (json_int_t)counts[PH_STAT_SENT],
+                      "refused", (json_int_t)counts[PH_STAT_REFUSED], "spam",
+                      (json_int_t)counts[PH_STAT_SPAM], "bounced", (json_int_t)counts[PH_STAT_BOUNCED]));
     }
     return list;
 }

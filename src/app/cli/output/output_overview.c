@@ -91,7 +91,7 @@ void ph_output_attention(FILE *out, const json_t *result)
 
 void ph_output_statistics(FILE *out, const json_t *result)
 {
-    static const char columns[] = "time received sent refused spam";
+    static const char columns[] = "time received sent refused spam bounced";
     (void)fputs("By day\n", out);
     ph_output_table(out, columns, json_object_get(result, "days"));
     (void)fputs("\nBy hour\n", out);

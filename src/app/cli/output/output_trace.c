@@ -65,6 +65,7 @@ static void print_message(FILE *out, const json_t *message)
     print_text(out, "", id.len > 0 ? id : PH_BYTES("(no id)"));
     print_text(out, "  from ", sender_of(message));
     print_text(out, "  Message-ID ", text_of(message, "message_id"));
+    print_text(out, "  From: ", text_of(message, "from"));
     fputc('\n', out);
     const json_t *events = json_object_get(message, "events");
     for (size_t i = 0; i < json_array_size(events); i++) {
