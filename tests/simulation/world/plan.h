@@ -79,6 +79,8 @@ const struct sim_event *sim_user_remove(unsigned server, const char *name);
 void sim_release_holds(unsigned server, const char *name);
 /* Checks the settings of the user NAME, or with NULL those of the site. */
 void sim_audit_settings(unsigned server, const char *name);
+/* Ends the pauses and soft bounces, so that queued mail reaches its outcome. */
+void sim_resume_destinations(void);
 
 /* Checks that the step's server reports a problem of KIND, if the fault that begins now lasts long enough. It does not wait. */
 void sim_expect_problem(const struct sim_step *step, const char *kind, int64_t duration);
