@@ -17,15 +17,15 @@ from support.process import until
 pytestmark = [pytest.mark.asan, pytest.mark.tsan]
 
 
-def reload(server, **sections):
-    """Changes keys of SECTIONS. Returns the error, or None if every key was applied."""
+def reload(server, left=(), **sections):
+    """Changes keys of SECTIONS. Returns the error, or None if every key was applied, except those that are LEFT for a restart."""
     for name, keys in sections.items():
         server.config[name] = server.config.get(name, {}) | keys
     server.write_config()
     done = server.cli("--json", "reload", check=False)
     if done.returncode != 0:
         return json.loads(done.stderr)["error"]["text"]
-    assert json.loads(done.stdout) == {"reloaded": True, "needs_restart": []}
+    assert json.loads(done.stdout) == {"reloaded": True, "needs_restart": list(left)}
     return None
 
 
@@ -127,9 +127,9 @@ def test_the_quota_warning_has_the_new_subject(make_server):
 
 
 @pytest.mark.parametrize(("section", "key", "value"), [("outbound", "mode", "direct"), ("sender_auth", "blocklists", ["bl.example"])])
-def test_a_change_that_needs_a_restart_applies_nothing(make_server, section, key, value):
+def test_a_change_that_needs_a_restart_does_not_stop_the_others(make_server, section, key, value):
     server = with_user(make_server())
-    reason = reload(server, limits={"message_bytes": 1024}, vault={"days": 7}, **{section: {key: value}})
-    assert reason.startswith(f"{section}.{key}: ") and reason.endswith("restart the server")
-    receive(server, [USER], letter(body="line\r\n" * 1000))
-    assert len(inbox(server)) == 1
+    assert reload(server, [f"{section}.{key}"], vault={"days": 7}, **{section: {key: value}}) is None
+    receive(server, [USER])
+    server.cli("message", "delete", USER, listed(server, "message", "list", USER)[0]["id"])
+    assert len(listed(server, "deleted", "list", USER)) == 1

@@ -67,8 +67,8 @@ def test_a_refused_reload_keeps_the_routes(make_sender, make_peer, tmp_path):
     assert "no.key" in reload(server, routes=[])
     server.config["tls"]["certificates"] = [certificate]
     for mode in ("direct", "off"):
-        reason = reload(server, mode=mode)
-        assert reason.startswith("outbound.mode: ") and reason.endswith("restart the server")
+        assert reload(server, mode=mode) is None
+    assert [event["key"] for event in server.events("needs-restart")] == ["outbound.mode"] * 2
     send_to_each(server, ["one"])
     assert (len(first.messages), second.clients) == (1, [])
 

@@ -109,6 +109,7 @@
       "print a link with which the user sets the password, as user invite does")                              \
     X(READ_ONLY, "--read-only", 0, NULL, "let the deputy only read")                                          \
     X(SEND_AS, "--send-as", 0, NULL, "also let the deputy send from the user's address")                      \
+    X(TERMS, "--access", 0, "TEXT", "all options in one, as deputy list shows them")                          \
     X(NETWORKS, "--networks", 0, "LIST",                                                                      \
       "networks from which the user may log in, such as 192.0.2.0/24; or all")                                \
     X(FOR, "--for", 0, "DURATION", "how long the grant lasts, such as 30m; default 1h, at most 24h")          \

@@ -78,20 +78,39 @@ void ph_live_free(struct ph_live **live)
 
 /* ---- Readers ---- */
 
-int ph_live_prepare(struct ph_server *server, const struct ph_config_root *root, struct ph_error *err)
+bool ph_live_needs_restart(const struct ph_server *server, const struct ph_config_root *root, const char *key)
 {
     const struct ph_config_root *running = server->config->root;
-    if (root->sender_auth.blocklists_count > 0 && !ph_config_checks_senders(running)) {
-        return ph_fail(
-            err, PH_EDENIED,
-            "sender_auth.blocklists: no sender check was on at startup, so there is no resolver for "
-            "them and the sandbox may block DNS; restart the server");
+    if (strcmp(key, "outbound.mode") == 0) {
+        const bool is_off = root->outbound.mode == PH_CONFIG_OUTBOUND_OFF;
+        return is_off != (running->outbound.mode == PH_CONFIG_OUTBOUND_OFF) ||
+               (root->outbound.mode == PH_CONFIG_OUTBOUND_DIRECT &&
+                running->outbound.mode != PH_CONFIG_OUTBOUND_DIRECT && !server->outbound.allows_direct);
     }
-    if (root->vault.days > 0 && running->vault.days == 0 && running->cassandra.shared_with_james) {
-        return ph_fail(
-            err, PH_EDENIED,
-            "vault.days: the server was started with cassandra.shared_with_james; restart the server");
+    if (strcmp(key, "sender_auth.blocklists") == 0) { /* without a sender check, no resolver was started */
+        return root->sender_auth.blocklists_count > 0 && !ph_config_checks_senders(running);
     }
+    return strcmp(key, "vault.days") == 0 && root->vault.days > 0 && running->vault.days == 0 &&
+           running->cassandra.shared_with_james;
+}
+
+void ph_live_hold_back(const struct ph_server *server, struct ph_live *fresh)
+{
+    struct ph_config_root *root = &fresh->root;
+    if (ph_live_needs_restart(server, root, "outbound.mode")) {
+        root->outbound.mode = server->live->root.outbound.mode;
+    }
+    if (ph_live_needs_restart(server, root, "sender_auth.blocklists")) {
+        root->sender_auth.blocklists_count = 0;
+        fresh->blocklists[0] = NULL;
+    }
+    if (ph_live_needs_restart(server, root, "vault.days")) {
+        root->vault.days = 0;
+    }
+}
+
+int ph_live_prepare(struct ph_server *server, const struct ph_config_root *root, struct ph_error *err)
+{
     /* The longest period removes no file of a reload that may still fail. */
     return root->history.days > 0 ? ph_layers_open_history(&server->layers, HISTORY_DAYS_MAX, err) : PH_OK;
 }

@@ -6,7 +6,7 @@
  * atomic pointer into a version. Earlier versions are kept until the server stops, so a reader may use a list for as long as it
  * likes. A reader that needs one value throughout, as a delivery does for its size limit, copies it when it begins.
  *
- * To make a key LIVE: derive its value in ph_live_new, refuse in ph_live_prepare what needs a restart, and store it in
+ * To make a key LIVE: derive its value in ph_live_new, name in ph_live_needs_restart the changes that it cannot apply, and store it in
  * ph_live_apply. Threads: one at a time.
  */
 #ifndef PH_APP_SERVER_LIVE_H
@@ -37,7 +37,12 @@ void ph_live_push(struct ph_live **newest, struct ph_live **fresh, struct ph_con
 /* Frees the earlier versions too. Call it when no reader is left. */
 void ph_live_free(struct ph_live **live);
 
-/* Opens what ROOT needs, without using it yet. PH_EDENIED: a change needs a restart. */
+/* Reports whether the value of the LIVE KEY in ROOT needs something that is set up only at startup. */
+bool ph_live_needs_restart(const struct ph_server *server, const struct ph_config_root *root,
+                           const char *key);
+/* Gives those keys of FRESH their running values. */
+void ph_live_hold_back(const struct ph_server *server, struct ph_live *fresh);
+/* Opens what ROOT needs, without using it yet. */
 int ph_live_prepare(struct ph_server *server, const struct ph_config_root *root,
                     struct ph_error *err) PH_MUST_USE;
 /* Hands the server's newest version to every reader. Call it also whenever the layers were opened. */

@@ -218,14 +218,7 @@ int ph_server_outbound_prepare(const struct ph_server_outbound *outbound, const 
                                struct ph_route_table **out_routes, struct ph_error *err)
 {
     *out_routes = NULL;
-    const bool was_off = outbound->routes == NULL;
-    if (was_off != (config->root->outbound.mode == PH_CONFIG_OUTBOUND_OFF)) {
-        return ph_fail(err, PH_EDENIED,
-                       "outbound.mode: sending is turned %s only at startup, together with the queue and the "
-                       "sandbox; restart the server",
-                       was_off ? "on" : "off");
-    }
-    if (was_off) {
+    if (outbound->routes == NULL) {
         return PH_OK;
     }
     const int result = ph_app_routes_new(config, out_routes, err);
@@ -238,12 +231,10 @@ int ph_server_outbound_prepare(const struct ph_server_outbound *outbound, const 
     }
     if (result == PH_OK && !outbound->allows_direct && ph_route_table_has_direct(*out_routes)) {
         ph_route_table_free(out_routes);
-        return ph_fail(err, PH_EINVALID,
-                       "%s needs DNSSEC and MTA-STS, which were not started "
-                       "because all mail went to relays; restart the server",
-                       config->root->outbound.mode == PH_CONFIG_OUTBOUND_DIRECT
-                           ? "outbound.mode: direct"
-                           : "outbound.routes: `relay_host: direct`");
+        return ph_fail(
+            err, PH_EINVALID,
+            "outbound.routes: `relay_host: direct` needs DNSSEC and MTA-STS, which were not started "
+            "because all mail went to relays; restart the server");
     }
     return result;
 }

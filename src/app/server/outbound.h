@@ -37,8 +37,7 @@ void ph_server_outbound_close(struct ph_server_outbound *outbound);
 void ph_server_outbound_fini(struct ph_server_outbound *outbound);
 
 /* A reload has two steps, so that a failure between them changes nothing. Both may run on any thread, also while the layers are
- * closed. The first reads the routes, the credentials and the TLS policies. *OUT_ROUTES is NULL if sending is off. It fails
- * if sending would be turned on or off. */
+ * closed. The first reads the routes, the credentials and the TLS policies. *OUT_ROUTES is NULL if sending is off. */
 int ph_server_outbound_prepare(const struct ph_server_outbound *outbound, const struct ph_config *config,
                                struct ph_route_table **out_routes, struct ph_error *err) PH_MUST_USE;
 /* Takes ROUTES, and applies them to all later attempts. */

@@ -24,7 +24,8 @@ struct prepared {
 };
 
 struct comparison {
-    const struct ph_log *log;
+    const struct ph_server *server;
+    const struct ph_config *loaded;
     json_t *restart_keys; /* may be NULL */
 };
 
@@ -44,14 +45,15 @@ static void log_problems(const struct ph_server *server, const struct ph_buf *pr
 static void note_change(const struct ph_config_setting *setting, void *ctx)
 {
     const struct comparison *comparison = ctx;
-    if (setting->is_live) {
+    if (setting->is_live &&
+        !ph_live_needs_restart(comparison->server, comparison->loaded->root, setting->path)) {
         return;
     }
     if (comparison->restart_keys != NULL) {
         json_array_append_new(comparison->restart_keys, json_string(setting->path));
     }
     struct ph_log_line line;
-    ph_log_begin(&line, comparison->log, PH_LOG_WARNING, "needs-restart");
+    ph_log_begin(&line, &comparison->server->log, PH_LOG_WARNING, "needs-restart");
     ph_log_str(&line, "key", setting->path);
     ph_log_str(&line, "value", setting->value == NULL ? "" : setting->value);
     ph_log_end(&line);
@@ -82,7 +84,8 @@ static int prepare(struct ph_server *server, const struct ph_config *config, str
     if (result == PH_OK) {
         result = ph_admin_sieve_read(&sieve, &prepared->sieve, err);
     }
-    if (result == PH_OK) {
+    /* The routes of another mode wait for the restart too. */
+    if (result == PH_OK && !ph_live_needs_restart(server, config->root, "outbound.mode")) {
         result = ph_server_outbound_prepare(&server->outbound, config, &prepared->routes, err);
     }
     return result == PH_OK
@@ -132,7 +135,11 @@ static int prepare_live(const struct ph_server *server, const struct ph_config *
     const struct ph_config *previous = server->live->loaded != NULL ? server->live->loaded : server->config;
     bool has_changed = false;
     ph_config_compare(previous, config, note_live_change, &has_changed);
-    return has_changed ? ph_live_new(server->config, config, &prepared->live, err) : PH_OK;
+    const int result = has_changed ? ph_live_new(server->config, config, &prepared->live, err) : PH_OK;
+    if (result == PH_OK && has_changed) {
+        ph_live_hold_back(server, prepared->live);
+    }
+    return result;
 }
 
 /* After a success, the server owns CONFIG. */
@@ -209,7 +216,7 @@ int ph_server_reload(struct ph_server *server, json_t *restart_keys, struct ph_e
         ph_problem_clear(&server->log, PH_PROBLEM_MILTER, NULL);
         ph_problem_clear(&server->log, PH_PROBLEM_TRAINING, NULL);
         ph_config_compare(server->config, config, note_change,
-                          &(struct comparison){&server->log, restart_keys});
+                          &(struct comparison){server, config, restart_keys});
         config = NULL;
     }
     log_problems(server, &problems);

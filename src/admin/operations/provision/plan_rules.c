@@ -52,7 +52,7 @@ static const char *find_operation(const struct rules *rules, const char *verbs)
 /* The arguments are those that admin/operations/policy/rules.c reads. NODE is NULL for a removal. */
 static void add_step(const struct rules *rules, const struct ph_provision_rule *rule, const json_t *node)
 {
-    const char *verbs = node == NULL ? "remove unset revoke" : "add set grant allow";
+    const char *verbs = node == NULL ? "remove unset revoke resume" : "add set grant allow";
     json_t *arguments = json_object();
     for (unsigned part = 0; part < (node == NULL ? PH_RULE_VALUE : PH_RULE_PARTS); part++) {
         const struct ph_rule_field *field = &rules->type->fields[part];
@@ -165,7 +165,7 @@ static int check_new(const struct rules *rules, const struct ph_rule_name *names
                      : check_name(rules, &rules->type->fields[part], &names[part]);
     }
     /* A step for a domain may change its isolation or its customer. */
-    return result == PH_OK && rules->type->kind == PH_RULE_SEND_AS &&
+    return result == PH_OK && (rules->type->kind == PH_RULE_SEND_AS || rules->type->kind == PH_RULE_DEPUTY) &&
                    json_array_size(rules->plan->steps[PH_PHASE_DOMAINS]) == 0
                ? ph_domains_check_together(accounts, names[PH_RULE_SUBJECT].text, names[PH_RULE_KEY].text,
                                            rules->job.err)
