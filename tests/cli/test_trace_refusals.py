@@ -80,7 +80,8 @@ def test_refusals_of_the_sender(server):
 def test_refusals_of_recipients_leave_the_transaction_intact(server):
     with connect(server) as client:
         client.mail(SENDER)
-        commands = ["MAIL FROM:<second@lab.test>", "RCPT TO:<>", f"RCPT TO:<{USER}> COLOR=red", "RCPT TO:<jörg@example.org>", f"RCPT {USER}"]
+        commands = ["MAIL FROM:<second@lab.test>", "RCPT TO:<>", f"RCPT TO:<{USER}> COLOR=red", "RCPT TO:<jörg@example.org>",
+                    f"RCPT {USER}"]
         assert [say(client, command) for command in commands] == [503, 501, 555, 553, 501]
         assert [client.rcpt(USER)[0] for _ in range(103)][99:] == [250, 452, 452, 452]
         assert client.data(HEADER)[0] == 250
