@@ -34,6 +34,7 @@ aliases:
   desk@example.org: help@example.org
 groups:
   all@example.org: [team@example.org]
+  everyone@example.org: "@example.org"
   team@example.org: alice@example.org, bob@example.org
 forwards:
   alice@example.org: [alice@example.org, out@example.net]
@@ -53,6 +54,8 @@ rules:
   forwarding: [{target: example.net, scope: example.org}]
   route: [{pattern: old@example.org, hop: "smtp:old.example.net"}]
   relay-recipient: [ann@example.net]
+  deputy: [{user: bob@example.org, deputy: alice@example.org, access: "send-as, write until 2030-08-15"}]
+  destination: [{destination: example.net, action: pause}, {destination: all, action: soft-bounce}]
 """
 
 
