@@ -132,6 +132,15 @@ def test_an_import_refuses_a_user_who_is_being_renamed(server):
     assert totals == {"failed": 1, "added": 1} and "being renamed" in messages[1]
 
 
+def test_no_rule_is_made_for_the_next_holder_of_a_name_that_is_being_renamed(server):
+    for user in (OLD, FRIEND):
+        server.user_add(user, PASSWORD)
+    change_store(server, "CREATE TRIGGER interrupt BEFORE DELETE ON user BEGIN SELECT abs(-9223372036854775807 - 1); END")
+    assert b"repeat the command" in server.cli("user", "rename", OLD, NEW, "--no-alias", check=False).stderr
+    for words in (("deputy", "add", FRIEND, OLD), ("send-as", "grant", FRIEND, OLD), ("forwarding", "allow", "example.net", "--user", OLD)):
+        assert b"being renamed" in server.cli(*words, check=False).stderr, words
+
+
 def test_resuming_drops_a_password_that_was_cached_during_the_suspension(server):
     server.user_add(OLD, PASSWORD)
     server.user_add(FRIEND, "another password")

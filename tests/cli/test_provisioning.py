@@ -252,6 +252,33 @@ def test_renames_leavers_and_lockdowns_survive_an_outdated_file(offline):
     assert not result["changed"] and ["stays suspended" in one["message"] for one in result["warnings"]] == [True, True]
 
 
+def test_an_outdated_file_gives_back_nothing_that_a_lockdown_or_a_departure_took(offline):
+    text = f"""
+    domains: [example.org]
+    users: [{USER}, {BOB}, {CAT}]
+    groups: {{team@example.org: [{BOB}, {CAT}]}}
+    forwards: {{{USER}: {CAT}, {CAT}: [{BOB}]}}
+    rules:
+      send-as: [{{address: {CAT}, user: {USER}}}]
+      deputy: [{{user: {CAT}, deputy: {USER}, access: read}}, {{user: {CAT}, deputy: {BOB}, access: write}}]
+    """
+    apply(offline, text)
+    offline.cli("user", "lockdown", USER)
+    offline.cli("user", "leave", BOB, "--forward", CAT)
+    result = apply(offline, text)
+    assert not result["changed"]
+    assert sum("is not added" in one["message"] for one in result["warnings"]) == 6
+
+
+def test_a_domain_restore_adds_no_deputy(offline, tmp_path):
+    apply(offline, f"{{domains: [example.org], users: [{USER}, {BOB}], rules: {{deputy: [{{user: {USER}, deputy: {BOB}, access: read}}]}}}}")
+    offline.cli("backup", tmp_path / "backup")
+    offline.cli("deputy", "remove", USER, BOB)
+    restored = offline.cli("restore", tmp_path / "backup", "--domain", "example.org", "--force")
+    assert b"adds no deputy" in restored.stdout + restored.stderr
+    assert offline.json("deputy", "list") == []
+
+
 def test_pruning_keeps_a_retention_rule_that_protects_mail(offline):
     offline.add_alice()
     head = "site:\ndomains: [example.org]\nrules:\n  retention:\n"

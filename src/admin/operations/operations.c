@@ -47,13 +47,13 @@ static int check_settled(const struct ph_op_declaration *declaration, struct ph_
     const struct ph_admin *admin = op->admin;
     if ((declaration->flags & (PH_OP_EXEMPT | PH_OP_READS | PH_OP_CONTROLS)) != 0 ||
         admin->accounts == NULL || !ph_interrupted_may_exist(admin) ||
-        !ph_mailboxes_caps(admin->mailboxes)->has_catalog || strcmp(declaration->name, "user add") == 0) {
+        strcmp(declaration->name, "user add") == 0) {
         return PH_OK;
     }
     int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < declaration->argument_count; i++) {
         const struct ph_op_argument *row = &declaration->arguments[i];
-        const bool is_name = row->key != NULL && (row->traits & (PH_OP_NAME | PH_OP_DESTINATION)) != 0;
+        const bool is_name = row->key != NULL && (row->traits & PH_OP_PLAIN) == 0;
         const char *text =
             is_name ? json_string_value(json_object_get(op->request->arguments, row->key)) : NULL;
         struct ph_bytes name;

@@ -10,10 +10,13 @@
 #include "admin/problems/rows.h"
 #include "admin/problems/survey.h"
 #include "auth/roles.h"
+#include "base/future.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "delivery/notice/problem_digest.h"
+
+enum { COMMAND_MS = 60 * 1000 };
 
 struct ph_problem_mail {
     const struct ph_problem_watch_options *options;
@@ -35,9 +38,15 @@ static bool is_of_kind(const json_t *item, enum ph_problem_id id)
 }
 
 /* Mail about this mail could cause itself again. `connections` is critical only during a drain, which an operator has asked for. */
-static bool is_mailed(const json_t *item)
+static bool is_mailed(const struct ph_admin *admin, const json_t *item)
 {
     const enum ph_severity severity = ph_problem_item_severity(item);
+    /* A command that is still running looks like one that was interrupted. */
+    if (is_of_kind(item, PH_PROBLEM_ACCOUNT) &&
+        ph_is_recent(ph_json_number(item, "since_s") * 1000, ph_real_seconds(admin->clock) * 1000,
+                     COMMAND_MS)) {
+        return false;
+    }
     return severity > PH_SEVERITY_NOTICE && ph_json_text(item, "needs") == NULL &&
            !is_of_kind(item, PH_PROBLEM_MAIL_ADDRESS) &&
            !(is_of_kind(item, PH_PROBLEM_CONNECTIONS) && severity == PH_SEVERITY_CRITICAL);
@@ -50,7 +59,7 @@ static json_t *items_for(const struct ph_admin *admin, const struct ph_grant *gr
         const json_t *item = json_array_get(all, i);
         const struct ph_bytes domain = ph_json_bytes(item, "domain");
         const bool is_covered = grant == NULL || (domain.len > 0 && ph_grant_covers(grant, domain));
-        json_t *shown = is_covered && is_mailed(item) ? ph_problem_item_for(admin, grant, item) : NULL;
+        json_t *shown = is_covered && is_mailed(admin, item) ? ph_problem_item_for(admin, grant, item) : NULL;
         if (shown != NULL) {
             json_object_set_new(items, ph_json_text_or_empty(item, "id"), shown);
         }

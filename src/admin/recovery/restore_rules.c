@@ -99,6 +99,10 @@ static int restore_rule(const struct restoring *s, bool closes_groups)
     if (result != PH_OK) {
         return result;
     }
+    /* It may have been revoked, and the entries that kept mailboxes from the deputy are not restored. */
+    if (s->type->kind == PH_RULE_DEPUTY && reason == NULL) {
+        reason = "a restore adds no deputy; see `posthouse deputy list`";
+    }
     if (closes_groups && reason != NULL && part - 1 == PH_RULE_KEY) {
         const struct ph_bytes nobody = ph_rule_removed_term(&s->job, ph_rule_name_of(&s->job, s->rule->key));
         terms[PH_RULE_KEY] = ph_arena_strdup(s->job.arena, nobody);

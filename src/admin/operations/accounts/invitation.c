@@ -3,8 +3,10 @@
 #include "admin/operations/accounts/invitation.h"
 
 #include <sodium.h>
+#include <xxhash.h>
 
 #include "account/account_state.h"
+#include "account/customers.h"
 #include "account/domain_settings.h"
 #include "admin/account/account_data.h"
 #include "admin/operations/accounts/lifecycle.h"
@@ -25,7 +27,13 @@ struct terms {
 struct ph_bytes ph_invitation_via(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena)
 {
     struct ph_role role = {0};
-    return ph_bytes_str(ph_role_get(accounts, user, arena, &role) ? role.name : "user");
+    const struct ph_bytes customer = ph_customer_name(accounts, ph_domain_of(user), arena);
+    const char *name = ph_role_get(accounts, user, arena, &role) ? role.name : "user";
+    /* The link's holder can read this text, so it has only a hash of the customer's name. */
+    return ph_bytes_str(customer.len == 0
+                            ? name
+                            : ph_arena_printf(arena, "%s %016llx", name,
+                                              (unsigned long long)XXH3_64bits(customer.ptr, customer.len)));
 }
 
 static int read_terms(struct ph_operation *op, struct terms *out_terms)

@@ -15,8 +15,8 @@ ph_operation_run ph_op_user_invite;
 int ph_op_add_invited(struct ph_operation *op,
                       int (*add)(struct ph_operation *op, struct ph_bytes password)) PH_MUST_USE;
 
-/* Returns the `via` of an invitation for USER now. It names the role, so that a link from before a promotion does not open an
- * administrator's account. */
+/* Returns the `via` of an invitation for USER now. It has the role and the customer, so that a link from before a promotion or a change
+ * of the customer is refused. */
 struct ph_bytes ph_invitation_via(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena);
 
 #endif

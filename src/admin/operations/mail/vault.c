@@ -5,6 +5,7 @@
 #include "admin/operations/operations-private.h"
 #include "admin/operations/time_range.h"
 #include "db/trusted_date.h"
+#include "delivery/policy/rules.h"
 #include "mailbox/separator.h"
 #include "mime/address.h"
 #include "mime/header.h"
@@ -221,7 +222,16 @@ int ph_op_deleted_restore(struct ph_operation *op)
         return ph_fail(op->err, PH_EINVALID,
                        "deleted restore: with ids, --mailbox is the same as --into; give only one");
     }
-    return has_ids ? restore_by_ids(op) : restore_selected(op);
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_bytes user = {0};
+    const int result = has_ids ? restore_by_ids(op) : restore_selected(op);
+    if (result == PH_OK && ph_rules_exist(accounts, PH_RULE_DEPUTY) && ph_op_user(op, &user) == PH_OK &&
+        ph_rules_of(accounts, PH_RULE_DEPUTY, ph_term_account(accounts, user, &op->arena), &op->arena) !=
+            NULL) {
+        ph_op_warn(op,
+                   "the user has a deputy, who can also read a mailbox that this command has created again");
+    }
+    return result;
 }
 
 /* ---- Purging ---- */

@@ -106,6 +106,22 @@ static bool may_resume(struct ph_provision_plan *plan, const json_t *node, const
     return false;
 }
 
+bool ph_provision_is_withdrawn(struct ph_provision_plan *plan, const json_t *node, const char *what,
+                               const char *user, unsigned events)
+{
+    const bool has_left =
+        (events & PH_ACCOUNT_LEAVE) != 0 && ph_provision_has_state(plan->op, PH_ACCOUNT_CLOSED, user);
+    const bool is_locked = (events & PH_ACCOUNT_LOCKDOWN) != 0 &&
+                           ph_provision_has_state(plan->op, PH_ACCOUNT_SUSPENDED, user) &&
+                           !ph_provision_has_state(plan->op, PH_ACCOUNT_CLOSED, user) &&
+                           ph_valid_after_get(plan->op->admin->accounts, ph_bytes_str(user)) != 0;
+    if (has_left || is_locked) {
+        ph_provision_warn(plan, node, "%s is not added, because %s %s: remove it from the file", what, user,
+                          has_left ? "has left" : "is locked down");
+    }
+    return has_left || is_locked;
+}
+
 static void add_setting_step(const struct section *section, const struct owner *owner, const json_t *node,
                              const struct ph_provision_setting *setting, const char *text)
 {

@@ -99,6 +99,18 @@ static void warn_of_missing_target(struct ph_provision_plan *plan, const json_t 
     }
 }
 
+/* A leaver keeps aliases, and the forward of `user leave`. */
+static bool is_withdrawn(struct ph_provision_plan *plan, const json_t *node, unsigned type,
+                         const char *source, const char *target)
+{
+    const char *what = ph_arena_printf(&plan->op->arena, "the %s %s to %s",
+                                       ph_provision_mapping_types[type].name, source, target);
+    return (type != PH_MAPPING_ALIAS &&
+            ph_provision_is_withdrawn(plan, node, what, target, PH_ACCOUNT_LEAVE)) ||
+           (type == PH_MAPPING_FORWARD &&
+            ph_provision_is_withdrawn(plan, node, what, source, PH_ACCOUNT_LOCKDOWN));
+}
+
 static void add_targets(struct ph_provision_plan *plan, unsigned type, const char *source, json_t *targets)
 {
     struct ph_operation *op = plan->op;
@@ -110,6 +122,7 @@ static void add_targets(struct ph_provision_plan *plan, unsigned type, const cha
     {
         const struct ph_mapping mapping = {ph_bytes_str(source), ph_bytes_str(target), type};
         if (plan->result == PH_OK && !ph_set_has(stored, target) &&
+            !is_withdrawn(plan, node, type, source, target) &&
             ph_provision_check(
                 plan, node, source,
                 ph_mapping_check_planned(op->admin->accounts, &mapping, &planned, &op->arena, op->err))) {

@@ -229,6 +229,11 @@ static void plan_rule(struct rules *rules, const json_t *node)
         !ph_provision_check(plan, node, rules->type->command, parse_value(rules, names, value))) {
         return;
     }
+    if (stored == NULL &&
+        ph_provision_is_withdrawn(plan, node, identity_of(rules, &rule), rule.names[PH_RULE_KEY],
+                                  rules->type->fields[PH_RULE_KEY].events)) {
+        return;
+    }
     ph_array_push(&rules->after, rule);
     if ((old == NULL || strcmp(old, *value) != 0) &&
         ph_provision_check(plan, node, rules->type->command, check_new(rules, names))) {

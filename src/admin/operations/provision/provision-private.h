@@ -156,4 +156,9 @@ void ph_provision_plan_mappings(struct ph_provision_plan *plan, const json_t *ro
 void ph_provision_plan_shared_mailboxes(struct ph_provision_plan *plan, const json_t *root);
 void ph_provision_plan_rules(struct ph_provision_plan *plan, const json_t *root);
 
+/* Reports, with a warning about WHAT, whether USER has left or is suspended since a lockdown. A file that is applied regularly must not give
+ * back what those commands took. EVENTS says which of them count: PH_ACCOUNT_LEAVE, PH_ACCOUNT_LOCKDOWN or both. */
+bool ph_provision_is_withdrawn(struct ph_provision_plan *plan, const json_t *node, const char *what,
+                               const char *user, unsigned events);
+
 #endif
