@@ -6,6 +6,7 @@
 #include "account/account_state.h"
 #include "account/accounts-private.h"
 #include "account/domain_settings.h"
+#include "account/listing.h"
 #include "account/records.h"
 #include "account/unclaimed.h"
 #include "base/utf8.h"
@@ -73,6 +74,16 @@ int ph_user_display_name(struct ph_accounts *accounts, struct ph_bytes user, str
 {
     return ph_record_get(accounts->db, PH_RECORD_DISPLAY_NAME, user, ph_bytes_str(DISPLAY_NAME), arena,
                          out_name, err);
+}
+
+int ph_user_display_names(struct ph_accounts *accounts, const struct ph_bytes *users, size_t count,
+                          struct ph_arena *arena, struct ph_bytes *out_names, struct ph_error *err)
+{
+    struct ph_bytes *keys = ph_arena_alloc(arena, count * sizeof *keys);
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = ph_bytes_str(DISPLAY_NAME);
+    }
+    return ph_records_get(accounts->db, PH_RECORD_DISPLAY_NAME, users, keys, count, arena, out_names, err);
 }
 
 int ph_display_name_check(struct ph_bytes name, struct ph_error *err)

@@ -15,6 +15,11 @@ int ph_user_list_after(struct ph_accounts *accounts, struct ph_bytes domain_or_e
                        int (*each)(struct ph_bytes user, void *ctx), void *ctx,
                        struct ph_error *err) PH_MUST_USE;
 
+/* Reads the display names of COUNT listed users into ARENA, in parallel. A name is empty if there is none. */
+int ph_user_display_names(struct ph_accounts *accounts, const struct ph_bytes *users, size_t count,
+                          struct ph_arena *arena, struct ph_bytes *out_names,
+                          struct ph_error *err) PH_MUST_USE;
+
 /* Lists the mappings of the sources that follow the source AFTER. The mappings of one source are adjacent. */
 int ph_mapping_list_after(struct ph_accounts *accounts, struct ph_bytes after,
                           int (*each)(const struct ph_mapping *mapping, void *ctx), void *ctx,

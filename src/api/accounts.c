@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains and users. */
+#include "account/listing.h"
 #include "account/user_name.h"
 #include "api/api-private.h"
 #include "api/search.h"
@@ -42,9 +43,76 @@ int ph_api_domain_users(struct ph_api_call *call)
     return ph_api_list(call, "user list", plain_name);
 }
 
+enum { SEARCH_BATCH = 64 }; /* users whose display names are read in one round trip */
+
+struct user_search {
+    struct ph_arena arena; /* of one batch */
+    struct ph_bytes users[SEARCH_BATCH];
+    size_t count;
+    json_t *found;
+    uint64_t offset;
+    uint64_t limit;
+    bool is_full; /* FOUND reaches the end of the page */
+};
+
+static int search_batch(struct ph_api_call *call, struct user_search *search)
+{
+    struct ph_bytes names[SEARCH_BATCH];
+    const int result = ph_user_display_names(call->api->admin->accounts, search->users, search->count,
+                                             &search->arena, names, call->err);
+    for (size_t i = 0; result == PH_OK && i < search->count; i++) {
+        const struct ph_bytes user = search->users[i];
+        if (ph_api_matches(call, user) || ph_api_matches(call, names[i])) {
+            json_array_append_new(search->found,
+                                  json_pack("{s:s%}", "username", (const char *)user.ptr, user.len));
+        }
+    }
+    const size_t found = json_array_size(search->found);
+    search->is_full = result == PH_OK && found >= search->offset && found - search->offset >= search->limit;
+    search->count = 0;
+    ph_arena_reset(&search->arena);
+    return result;
+}
+
+/* The listing has read a whole page of names before it calls this, so other statements may run. */
+static int search_user(struct ph_api_call *call, const json_t *item, void *ctx)
+{
+    struct user_search *search = ctx;
+    const json_t *user = json_object_get(item, "user");
+    search->users[search->count++] =
+        ph_arena_bytes(&search->arena, ph_bytes_of(json_string_value(user), json_string_length(user)));
+    const int result = search->count == SEARCH_BATCH ? search_batch(call, search) : PH_OK;
+    return search->is_full ? PH_ELIMIT : result;
+}
+
+/* Reads only the display names of users whom `user list` shows to the caller, and stops when the page is full. */
+static int search_with_display_names(struct ph_api_call *call)
+{
+    struct user_search search = {.found = json_array()};
+    ph_arena_init(&search.arena, 0);
+    int result = ph_api_number(call, PH_API_LIMIT, UINT64_MAX, &search.limit);
+    result = result == PH_OK ? ph_api_number(call, PH_API_OFFSET, 0, &search.offset) : result;
+    result = result == PH_OK ? ph_api_run(call, "user list", search_user, &search, NULL) : result;
+    if (search.is_full) {
+        *call->err = (struct ph_error){0};
+        result = PH_OK;
+    } else if (result == PH_OK && search.count > 0) {
+        result = search_batch(call, &search);
+    }
+    ph_arena_fini(&search.arena);
+    if (result != PH_OK) {
+        json_decref(search.found);
+        return result;
+    }
+    return ph_api_page(call, search.found);
+}
+
 int ph_api_users(struct ph_api_call *call)
 {
-    return ph_api_list(call, "user list", named_user);
+    const char *text = call->parameters[PH_API_SEARCH];
+    return text != NULL && text[0] != '\0' && ph_api_flag(call, PH_API_DISPLAY_NAMES)
+               ? search_with_display_names(call)
+               : ph_api_list(call, "user list", named_user);
 }
 
 static int check_user(struct ph_api_call *call)

@@ -49,6 +49,7 @@
     X(RELOAD, "reload-certificate", "flag", "reload the certificates")                                 \
     X(AFTER, "after", "string", "start after this item of the previous page")                          \
     X(SEARCH, "search", "string", "only names that contain this text, in any letter case")             \
+    X(DISPLAY_NAMES, "displayNames", "flag", "with search: also search the display names")             \
     X(COUNTS, "counts", "flag", "add the message counts and the size of each mailbox")                 \
     X(DELAYED, "delayed", "flag", "required, as in James")                                             \
     X(MIN_RATIO, "minOccupationRatio", "number", "minimum fraction of the quota in use")               \

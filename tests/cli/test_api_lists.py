@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The parts of the admin API that the console needs: search, paging, mailbox counts, task types and the backup state."""
 
+import copy
 import time
 
 import pytest
@@ -40,6 +41,33 @@ def test_a_late_page_of_100000_users_and_aliases_costs_one_read(server):
     assert [one["address"] for one in aliases] == [f"a{number}@example.org" for number in range(99001, 99051)]
     assert [after[name] - before.get(name, 0) for name in ("USER_PAGE", "MAPPING_PAGE")] == [1, 1]
     assert api.get("users", search="U99999", limit=50) == [{"username": "u99999@example.org"}]
+
+
+def test_a_search_of_display_names_reads_only_the_callers_users_until_the_page_is_full(server):
+    for domain in ("example.org", "other.example"):
+        server.domain_add(domain)
+    numbers = "WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 999)"
+    change(server, f"INSERT INTO user (name, domain) {numbers} SELECT printf('u%03d@example.org', i), 'example.org' FROM n",
+           "INSERT INTO user (name, domain) VALUES ('z@other.example', 'other.example')")  # fmt: skip
+    kochs = ["u001@example.org", "u070@example.org", "u999@example.org", "z@other.example"]
+    for user in kochs:
+        server.cli("user", "set", user, "--display-name", "Greta Koch")
+    site = lists.Lists(server)
+    customer = copy.copy(site)
+    customer.token = server.json("token", "create", "customer", "--scope", "all", "--domain", "other.example")["token"]
+
+    def search(api, **query):
+        """Returns the users, and the number of records that the server has read, in hundreds."""
+        before = site.statements()["ANNOTATION_GET"]
+        found = api.get("users", search="greta k", displayNames="true", **query)
+        return [one["username"] for one in found], (site.statements()["ANNOTATION_GET"] - before) // 100
+
+    assert search(site) == (kochs, 10)
+    assert search(site, limit=1) == (kochs[:1], 0)
+    assert search(site, limit=1, offset=1) == (kochs[1:2], 1)
+    assert search(site, after="u990@example.org") == (kochs[2:], 0)
+    assert search(customer) == (kochs[3:], 0)
+    assert customer.status("GET", "users", search="greta", displayNames="true", domain="example.org") == 403
 
 
 def test_deleted_messages_newest_first(server):

@@ -22,7 +22,8 @@ pytestmark = [pytest.mark.peer, pytest.mark.slow, pytest.mark.timeout(900)]
 
 SUPPORT = pathlib.Path(__file__).parents[1] / "support"
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
-             for protocol, tls in (("admin", "none"), ("imap", "none"), ("smtp", "starttls"), ("submission", "starttls"))]  # fmt: skip
+             for protocol, tls in (("admin", "none"), ("imap", "none"), ("smtp", "starttls"), ("submission", "starttls"),
+                                   ("jmap", "implicit"))]  # fmt: skip
 CALLERS = {"administrator": ["all"], "helpdesk": ["read,helpdesk"], "auditor": ["read"], "compliance": ["read,compliance"],
            "customer": ["all", "--domain", "example.org"]}  # fmt: skip
 HARMLESS = {"Search", "Filter", "Preview", "Next page", "Copy", "DNS record", "Show", "Show as zone file", "Check again"}
@@ -61,6 +62,9 @@ def test_every_page_for_every_role(site, tmp_path):
     faults = [f"{role}: {fault}" for role in CALLERS for fault in seen[role]["faults"]]
     assert not faults, "\n".join(faults)
     assert {"Trace", "Quarantine", "Policy", "Retention", "Legal holds", "Certificates"} <= set(seen["administrator"]["sections"])
+    assert seen["helpdesk"]["sections"] == ["Overview", "Domains", "Users", "Aliases", "Groups", "Forwards", "Trace", "Queue", "Quarantine",
+                                            "Policy", "Lockouts", "Audit log", "Connections"]  # fmt: skip
+    assert seen["auditor"]["sections"] == seen["compliance"]["sections"] == seen["administrator"]["sections"]
     assert set(seen["auditor"]["buttons"]) <= HARMLESS
     assert {"Set password", "Remove user"} & set(seen["helpdesk"]["buttons"]) == {"Set password"}
     assert {"Place hold", "Set password"} & set(seen["compliance"]["buttons"]) == {"Place hold"}
@@ -82,6 +86,8 @@ def test_an_operators_chores(site):
     drive("chores.py", api.url + "/", Console(site).sign_in(POSTMASTER).token, token_of(site, "helpdesk"), token_of(site, "customer"))
     assert [one["name"] for one in site.json("token", "list")] == ["customer", "helpdesk", "lists"]
     assert len(site.json("message", "list", USER)) == 2
+    assert [(one["destination"], one["action"]) for one in site.json("destination", "list")] == [("busy.test", "soft-bounce")]
+    assert [(one["user"], one["deputy"]) for one in site.json("deputy", "list")] == [("u00008@example.org", USER)]
     assert sorted((one["type"], one["address"], one["target"]) for one in site.json("alias", "list")) == [
         ("alias", "info@example.org", USER),
         ("alias", "u00003@example.org", "zoe@example.org"),

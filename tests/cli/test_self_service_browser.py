@@ -35,11 +35,14 @@ with sync_playwright() as playwright:
             page.screenshot(path=f"{directory}/{name}-{width}-{scheme}.png", full_page=True)
             if page.locator("html").evaluate("html => html.scrollWidth") > width:
                 problems.append(f"{name} is wider than {width}")
+            if width < 400 and page.locator("nav").evaluate("nav => nav.offsetHeight") > 60:
+                problems.append(f"the tabs of {name} take more than one line at {width}")
 
     def visit(name):
         page.get_by_role("link", name=name, exact=True).press("Enter")
         expect(page.get_by_role("heading", name=name, exact=True)).to_be_visible()
         expect(page.locator("main")).to_be_focused()
+        expect(page.get_by_role("link", name=name, exact=True)).to_be_in_viewport(ratio=0.9)
 
     def submit(verb, outcome, role="status"):
         page.get_by_role("button", name=verb, exact=True).press("Enter")

@@ -67,6 +67,11 @@ def check_users(api):
     assert found(search="ann", domain="two.example") == ["ann@two.example"]
     assert found(search="ZOË") == ["zoë@two.example"]
     assert found(search="%") == []
+    api.request("PUT", "users", "bob@one.example", "display-name", displayName="Hanna Köch")
+    assert found(search="HANNA KÖCH") == []
+    assert found(search="HANNA KÖCH", displayNames="true") == ["bob@one.example"]
+    assert found(search="ann", displayNames="true") == sorted(names[:4])
+    assert found(search="köch", displayNames="true", domain="two.example") == []
     assert api.get("domains", search="TWO") == ["two.example"]
     first, *rest = api.get("users")
     api.request("DELETE", "users", first["username"])

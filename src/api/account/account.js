@@ -80,6 +80,7 @@ async function show() {
   const [hash, title, view] = VIEWS.find((entry) => entry[0] === location.hash) ?? VIEWS[0];
   for (const link of sections.children) link.ariaCurrent = link.hash === hash ? "page" : null;
   sections.hidden = signOut.hidden = false;
+  sections.querySelector("[aria-current]").scrollIntoView({ block: "nearest", inline: "center" });
   display(title, [paragraph("Loading…")]);
   let children;
   try {

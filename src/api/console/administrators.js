@@ -1,7 +1,8 @@
 // The named administrators and their roles.
 
 import { action } from "./actions.js";
-import { actions, badge, facts, card, heading, link, table } from "./page.js";
+import { local, pagedList } from "./list.js";
+import { actions, badge, facts, card, heading, link } from "./page.js";
 import { ask, get, path } from "./server.js";
 
 const ROLES = [
@@ -41,13 +42,18 @@ export async function administrators(context) {
     heading("Administrators", action(context, "admin add", "Add administrator", {
       fields: [["user", "Address of an existing user"], ...roleFields()], verb: "Add", isPrimary: true, run: (values) => save(values.user, values),
     })),
-    table("Administrators", [
-      ["User", (one) => link(`#${path("users", one.user)}`, one.user), "title"],
-      ["Role", (one) => ROLES.find(([name]) => name === one.role)[1], "word"],
-      ["Domains", (one) => (one.domains === "all" ? "All" : one.domains.replaceAll(",", ", "))],
-      ["Second factor", (one) => badge(...FACTORS[one.second_factor])],
-      ["", (one) => rowActions(context, one), "control"],
-    ], await get("/administrators"), "There are none. To name the first, run: posthouse admin add USER --role administrator"),
+    await pagedList(context, {
+      caption: "Administrators",
+      whenEmpty: "There are none. To name the first, run: posthouse admin add USER --role administrator",
+      load: local(await get("/administrators")),
+      columns: [
+        ["User", (one) => link(`#${path("users", one.user)}`, one.user), "title"],
+        ["Role", (one) => ROLES.find(([name]) => name === one.role)[1], "word"],
+        ["Domains", (one) => (one.domains === "all" ? "All" : one.domains.replaceAll(",", ", "))],
+        ["Second factor", (one) => badge(...FACTORS[one.second_factor])],
+        ["", (one) => rowActions(context, one), "control"],
+      ],
+    }),
     card("Roles", facts(ROLES.map(([, title, text]) => [title, text]))),
   ];
 }

@@ -1,8 +1,9 @@
-// Parts of a page that load on their own: cards, tabs, filters, and tables with search and paging.
+// Parts of a page that load on their own: cards, tabs, filters, and tables with search, sorting and paging.
 
 import { button, card, element, form, note, table } from "./page.js";
 
 const POLL_MS = 2000;
+const FIRST_PAGE = { position: "", trail: [] };
 
 export const isPhone = () => matchMedia("(max-width: 48rem)").matches;
 export const pageSize = () => (isPhone() ? 10 : 20);
@@ -46,31 +47,54 @@ export function filters({ go }, allFields, verb = "Filter") {
   return [made, values];
 }
 
-// The address holds a list's search and position. The history entry holds the positions of the previous pages.
+// The address holds a list's search, order and position. The history entry holds the positions of the previous pages.
 function readState(key) {
-  return { search: parameters().get(`${key}search`) ?? "", position: parameters().get(`${key}from`) ?? "", trail: history.state?.[key] ?? [] };
+  const [search, sort, position] = ["search", "sort", "from"].map((name) => parameters().get(key + name) ?? "");
+  return { search, sort, position, trail: history.state?.[key] ?? [] };
 }
 
-function writeState(key, { search, position, trail }) {
+function writeState(key, { search, sort, position, trail }) {
   const [place] = location.hash.split("?");
   const given = parameters();
-  for (const [name, value] of [[`${key}search`, search], [`${key}from`, position]]) {
+  for (const [name, value] of [[`${key}search`, search], [`${key}sort`, sort], [`${key}from`, position]]) {
     if (value === "") given.delete(name);
     else given.set(name, value);
   }
   history.pushState({ ...history.state, [key]: trail }, "", given.size > 0 ? `${place}?${given}` : place);
 }
 
-function pager({ search, position, trail }, next, move) {
+function pager({ position, trail }, next, move) {
   return element("div", { class: "actions pager" },
-    position === "" ? null : button("First page", () => move({ search, position: "", trail: [] })),
-    trail.length < 2 ? null : button("Previous page", () => move({ search, position: trail.at(-1), trail: trail.slice(0, -1) })),
-    next === null ? null : button("Next page", () => move({ search, position: next, trail: [...trail, position] })));
+    position === "" ? null : button("First page", () => move(FIRST_PAGE)),
+    trail.length < 2 ? null : button("Previous page", () => move({ position: trail.at(-1), trail: trail.slice(0, -1) })),
+    next === null ? null : button("Next page", () => move({ position: next, trail: [...trail, position] })));
 }
 
-// Returns a `load` for items that are all in the browser. A search looks at textOf(item).
-export const local = (items, textOf = String) => async ({ search, offset, limit }) => items
-  .filter((item) => textOf(item).toLowerCase().includes(search.toLowerCase())).slice(Number(offset), Number(offset) + limit);
+// SORT is the title of a column, with a leading "-" for descending order.
+const orderOf = (sort) => ({ title: sort.replace(/^-/, ""), isDescending: sort.startsWith("-") });
+
+// Returns what ITEM is sorted by: the result of the column's fourth member, or else the time, number or text in its cell.
+function sortValue([, cell, kind, valueOf], item) {
+  if (valueOf) return valueOf(item);
+  const shown = element("td", {}, cell(item));
+  if (kind === "time") return Date.parse(shown.querySelector("time")?.dateTime) || 0;
+  return kind === "number" ? Number(shown.textContent.replaceAll(",", "")) || 0 : shown.textContent;
+}
+
+function sorted(items, columns, { title, isDescending }) {
+  const column = title && columns.find((one) => one && one[0] === title);
+  if (!column) return items;
+  const { compare } = new Intl.Collator(undefined, { numeric: true });
+  return items.map((item) => [sortValue(column, item), item])
+    .sort(([one], [other]) => (isDescending ? -1 : 1) * (typeof one === "number" ? one - other : compare(one, other))).map(([, item]) => item);
+}
+
+// Returns a `load` for items that are all in the browser, so that the list can be sorted. A search looks at textOf(item).
+export function local(items, textOf = String) {
+  const load = async ({ search, offset, limit }, arrange) => arrange(items.filter((item) => textOf(item).toLowerCase().includes(search.toLowerCase())))
+    .slice(Number(offset), Number(offset) + limit);
+  return Object.assign(load, { isSortable: items.length > 1 });
+}
 
 // Resolves to a table that shows one page of a list.
 //   load({search, limit, after or offset}) resolves to the items.
@@ -86,16 +110,25 @@ export async function pagedList({ stopped, signIn }, options) {
   let displayed = null;
 
   async function fetchPage() {
-    const found = await load({ search: state.search, limit: size + 1, [cursor ? "after" : "offset"]: state.position });
+    const page = { search: state.search, limit: size + 1, [cursor ? "after" : "offset"]: state.position };
+    const found = await load(page, (all) => sorted(all, columns, orderOf(state.sort)));
     const items = found.slice(0, size);
     const next = found.length <= size ? null : cursor?.(items.at(-1)) ?? String(Number(state.position) + size);
     return { items: complete ? await Promise.all(items.map(complete)) : items, next };
   }
 
+  // Numbers and times start with the largest and the newest.
+  async function choose([title, , kind]) {
+    const order = orderOf(state.sort);
+    const isDescending = order.title === title ? !order.isDescending : kind === "number" || kind === "time";
+    await move({ ...FIRST_PAGE, sort: isDescending ? `-${title}` : title });
+    body.querySelector("[aria-sort] button")?.focus();
+  }
+
   function contentOf({ items, next }) {
     const nothing = state.search ? `Nothing matches “${state.search}”.` : state.position ? "There are no more items." : whenEmpty;
     if (searchForm) searchForm.hidden = items.length === 0 && !state.search && !state.position;
-    return [table(caption, columns, items, nothing), pager(state, next, move)];
+    return [table(caption, columns, items, nothing, load.isSortable ? { ...orderOf(state.sort), choose } : null), pager(state, next, move)];
   }
 
   async function refresh() {
@@ -110,7 +143,7 @@ export async function pagedList({ stopped, signIn }, options) {
 
   async function move(to) {
     if (stopped()) return;
-    state = to;
+    state = { ...state, ...to };
     displayed = null;
     writeState(key, state);
     const wasInside = body.contains(document.activeElement);
@@ -120,7 +153,7 @@ export async function pagedList({ stopped, signIn }, options) {
   }
 
   const searchForm = search && form([["search", "Search", { type: "search", required: false, placeholder: search, value: state.search }]], "Search",
-    (values) => move({ search: values.search.trim(), position: "", trail: [] }));
+    (values) => move({ ...FIRST_PAGE, search: values.search.trim() }));
   searchForm?.setAttribute("role", "search");
   const list = element("div", { class: "list", tabindex: "-1" }, searchForm, body);
   await refresh();

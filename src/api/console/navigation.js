@@ -13,7 +13,7 @@ import { quarantine, queue, queuedMail } from "./queue.js";
 import { holds, retention } from "./retention.js";
 import { routing } from "./routing.js";
 import { certificates, lockouts, tokens } from "./security.js";
-import { may } from "./session.js";
+import { isHelpDesk, may } from "./session.js";
 import { isSignedIn, secondFactor } from "./sign_in.js";
 import { store } from "./store.js";
 import { tasks } from "./tasks.js";
@@ -39,7 +39,7 @@ const GROUPS = [
   ]],
   ["Rules", [
     ["policy", "Policy", "policy list", policy],
-    ["routing", "Routing", () => may("route list") || may("route test"), routing],
+    ["routing", "Routing", () => ["route list", "destination list", "route test"].some(may), routing],
     ["retention", "Retention", "retention list", retention],
     ["holds", "Legal holds", "hold list", holds],
   ]],
@@ -60,11 +60,15 @@ const GROUPS = [
 
 const isAllowed = ([, , need]) => (typeof need === "function" ? need() : may(need));
 
-// Returns the links to the sections that the caller may use.
+// The help desk may read these sections, but has no work in them. Links and addresses still open them.
+const NOT_FOR_HELP_DESK = ["routing", "retention", "holds", "tokens", "administrators", "certificates", "tasks", "store"];
+
+// Returns the links to the sections that are of use to the caller.
 export function menu(currentKey) {
+  const isListed = (section) => isAllowed(section) && (section[0] === currentKey || !isHelpDesk() || !NOT_FOR_HELP_DESK.includes(section[0]));
   const entry = ([key, title]) => element("a", { href: `#/${key}`, "aria-current": key === currentKey && "page" }, title);
-  return GROUPS.filter(([, sections]) => sections.some(isAllowed)).map(([title, sections]) => element("div", { role: "group", "aria-label": title || null },
-    title ? element("p", { "aria-hidden": "true" }, title) : null, sections.filter(isAllowed).map(entry)));
+  return GROUPS.filter(([, sections]) => sections.some(isListed)).map(([title, sections]) => element("div", { role: "group", "aria-label": title || null },
+    title ? element("p", { "aria-hidden": "true" }, title) : null, sections.filter(isListed).map(entry)));
 }
 
 function refusal(text) {

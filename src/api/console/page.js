@@ -85,10 +85,16 @@ export function meter(label, used, max, format = number) {
 // Columns are [title, item => cell, kind]; false ones are left out. The kind is "title", "number", "time", "word", "control"
 // or nothing. On a phone, the rows of a table with more than three columns, or with a "title" column, are stacked.
 // LABEL names the table for screen readers. WHEN_EMPTY replaces a table without items.
-export function table(label, allColumns, items, whenEmpty = "None.") {
+// With SORTING, the headings are buttons that call sorting.choose(column). sorting.title and sorting.isDescending give the current order.
+export function table(label, allColumns, items, whenEmpty = "None.", sorting = null) {
   if (items.length === 0) return element("div", { class: "table" }, empty(whenEmpty));
   const shown = allColumns.filter(Boolean);
-  const head = shown.map(([title, , kind]) => element("th", { scope: "col", class: kind, "aria-label": title ? null : "Actions" }, title));
+  const head = shown.map((column) => {
+    const [title, , kind] = column;
+    const order = title && sorting?.title === title && (sorting.isDescending ? "descending" : "ascending");
+    return element("th", { scope: "col", class: kind, "aria-label": title ? null : "Actions", "aria-sort": order || null },
+      title && sorting ? button(title, () => sorting.choose(column)) : title);
+  });
   const rows = items.map((item) => element("tr", {}, shown.map(([title, cell, kind]) => element("td", { class: kind, "data-label": title }, cell(item)))));
   const isWide = shown.length > 3 || shown.some((column) => column[2] === "title");
   return element("div", { class: "table" }, element("table", { class: isWide ? "wide" : null, "aria-label": label },

@@ -74,7 +74,8 @@ async function list(context, { title, help, fixed, verbs, whenEmpty }) {
       ["", (mail) => actions(mailActions(context, mail)), "control"],
     ],
   });
-  return [heading(title, hasMail && bulkActions(context, filter, isFiltered, verbs)), note(help), (hasMail || isFiltered) && form, mails];
+  const pauses = !fixed && may("destination list") && [" ", link("#/routing/destinations", "Paused destinations")];
+  return [heading(title, hasMail && bulkActions(context, filter, isFiltered, verbs)), note(help, pauses), (hasMail || isFiltered) && form, mails];
 }
 
 export const queue = (context) => list(context, {

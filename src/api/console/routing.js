@@ -1,7 +1,7 @@
-// Routes, relay recipients and the route test.
+// Routes, relay recipients, paused destinations and the route test.
 
 import { failure, filters, local, pagedList, tabbed } from "./list.js";
-import { brief, code, heading, note } from "./page.js";
+import { badge, brief, code, heading, note } from "./page.js";
 import { removal, ruleList } from "./rules.js";
 import { ask, path } from "./server.js";
 import { may } from "./session.js";
@@ -33,6 +33,28 @@ const relayRecipients = ruleList({
   remove: ({ pattern }) => removal("relay-recipient remove", `Mail for ${pattern} will be refused.`, () => path("policy", "relay-recipients", pattern)),
 });
 
+const DESTINATION_STATES = { pause: "Paused", "soft-bounce": "Soft bounce" };
+const destinationText = (name) => (name === "all" ? "All destinations" : name);
+
+const destinations = ruleList({
+  caption: "Destinations",
+  route: "/policy/destinations",
+  help: "A pause keeps the mail for an outside domain in the queue. A soft bounce retries the mail that the domain refuses permanently.",
+  whenEmpty: "No destination is paused. Add a rule while a provider blocks this server.",
+  columns: [["Destination", (rule) => destinationText(rule.destination), "title"], ["State", (rule) => badge(DESTINATION_STATES[rule.action], "warning"), "word"]],
+  add: () => ["destination pause", "Add rule", {
+    text: "Mail that waits longer than outbound.lifetime_seconds is still returned to its sender.",
+    fields: [["destination", "Destination", { hint: "An outside domain, or all." }],
+      ["action", "Action", { options: [["pause", "Pause sending"], ["soft-bounce", "Soft bounce: retry after permanent errors"]] }]],
+    run: ({ destination, action }) => ask("PUT", path("policy", "destinations", destination, action)),
+  }],
+  remove: ({ destination }) => ["destination resume", "Resume", {
+    isGrave: false,
+    text: `End the rule for ${destinationText(destination).toLowerCase()}, and retry the deferred mail?`,
+    run: () => ask("DELETE", path("policy", "destinations", destination)),
+  }],
+});
+
 async function test(context) {
   const [form, { from, to, client, kind }] = filters(context, [["from", "From", { required: true }], ["to", "To", { required: true }],
     ["client", "Client IP (optional)"], ["kind", "Message", { options: [["", "Ordinary"], ["spam", "Spam"]] }]], "Test");
@@ -54,5 +76,6 @@ async function test(context) {
 export const routing = async (context) => [heading("Routing"), await tabbed(context, "#/routing", [
   may("route list") && ["routes", "Routes", routes],
   may("relay-recipient list") && ["relay", "Relay recipients", relayRecipients],
+  may("destination list") && ["destinations", "Destinations", destinations],
   may("route test") && ["test", "Route test", test],
 ])];

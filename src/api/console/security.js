@@ -1,7 +1,7 @@
 // Lockouts, certificates and API tokens.
 
 import { action } from "./actions.js";
-import { pagedList } from "./list.js";
+import { local, pagedList } from "./list.js";
 import { badge, brief, capitalized, card, copyable, detail, heading, note, number, paragraph, time } from "./page.js";
 import { ask, get, path } from "./server.js";
 import { isLimited } from "./session.js";
@@ -52,12 +52,13 @@ export async function tokens(context) {
   return [heading("API tokens"), await pagedList(context, {
     caption: "API tokens",
     whenEmpty: "There are no tokens. Scripts need one to use the admin API.",
-    load: (page) => get("/tokens", page),
+    load: local(await get("/tokens")),
     columns: [
       ["Name", (one) => one.name, "title"],
       ["Scopes", (one) => [brief(one.scopes, 200), detail(one.domains !== "all" && brief(one.domains))]],
       ["Created", (one) => time(one.created), "time"],
-      ["Expires", (one) => (Date.parse(one.expires) < Date.now() ? badge("Expired", "error") : time(one.expires, "Never")), "time"],
+      ["Expires", (one) => (Date.parse(one.expires) < Date.now() ? badge("Expired", "error") : time(one.expires, "Never")), "time",
+        (one) => Date.parse(one.expires) || Number.MAX_VALUE],
       ["", revoke, "control"],
     ],
   }), card("Create a token", paragraph("Run this on the server. Add --domain to limit the token to some domains."),

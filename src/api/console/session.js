@@ -13,6 +13,9 @@ export const session = {
 // Reports whether the caller may use OPERATION, at least on their own domains.
 export const may = (operation) => caller?.operations.includes(operation) ?? false;
 
+// Reports whether the help desk's changes are the only ones that the caller may make. Each operation stands for one scope.
+export const isHelpDesk = () => may("user passwd") && !["user add", "queue delete", "connection close", "hold add"].some(may);
+
 export const isLimited = () => caller?.domains.length > 0;
 
 // Reports whether the caller may use OPERATION without naming a user or a domain.

@@ -44,7 +44,7 @@ export async function store(context) {
         ["Name", ([name]) => code(name), "title"],
         ["Count", ([, one]) => number(one.count), "number"],
         ["Failed", ([, one]) => number(one.failures), "number"],
-        ["Mean time", ([, one]) => milliseconds(one.total_us / one.count), "number"],
+        ["Mean time", ([, one]) => milliseconds(one.total_us / one.count), "number", ([, one]) => one.total_us / one.count || 0],
       ],
     })),
   ];

@@ -2,10 +2,13 @@
 
 import { action, inform } from "./actions.js";
 import { userLink } from "./links.js";
-import { pagedList } from "./list.js";
-import { badge, brief, copyable, detail, heading, meter, octets, paragraph, time } from "./page.js";
+import { local, pagedList } from "./list.js";
+import { badge, brief, copyable, detail, heading, link, meter, note, number, octets, paragraph, time } from "./page.js";
 import { ask, get, path } from "./server.js";
 import { may } from "./session.js";
+
+const LARGEST = 100;
+const USERS_PER_REQUEST = 1000;
 
 // ACCOUNT is the result of `user show`.
 export function userState(account) {
@@ -45,11 +48,11 @@ async function withDetails({ username }) {
   return { username, account, quota };
 }
 
-export const userList = (context, domain) => pagedList(context, {
+const allUsers = (context, domain) => pagedList(context, {
   caption: "Users",
-  search: "Part of the address",
+  search: "Part of the address or name",
   whenEmpty: "There are no users yet. Add one to give them a mailbox.",
-  load: (page) => get("/users", { ...page, domain }),
+  load: (page) => get("/users", { ...page, domain, displayNames: page.search !== "" }),
   cursor: (user) => user.username,
   complete: withDetails,
   columns: [
@@ -59,5 +62,38 @@ export const userList = (context, domain) => pagedList(context, {
     ["Last login", ({ account }) => account && time(account.last_login?.time, "Never"), "time"],
   ],
 });
+
+// The server has no index by size, so this reads the usage of every user. It stops when the page is left.
+async function findLargest({ stopped }, domain) {
+  let largest = [];
+  for (let after = ""; after !== null && !stopped();) {
+    const found = await get("/userDetails", { domain, after, limit: USERS_PER_REQUEST });
+    after = found.length < USERS_PER_REQUEST ? null : found.at(-1).user;
+    largest = [...largest, ...found].sort((one, other) => other.bytes - one.bytes).slice(0, LARGEST);
+  }
+  return largest;
+}
+
+const largestUsers = async (context, domain) => pagedList(context, {
+  caption: "Largest users",
+  whenEmpty: "There are no users yet.",
+  load: local(await findLargest(context, domain)),
+  columns: [
+    ["User", (one) => userLink(one.user), "title"],
+    ["State", ({ state }) => userState({ [state === "shared" ? "shared_mailbox" : state]: true }), "word"],
+    ["Last login", (one) => time(one.last_login, "Never"), "time"],
+    ["Messages", (one) => number(one.messages), "number"],
+    ["Size", (one) => octets(one.bytes), "number", (one) => one.bytes],
+  ],
+});
+
+export async function userList(context, domain) {
+  const [place, given] = location.hash.split("?");
+  if (!may("user details")) return allUsers(context, domain);
+  if (new URLSearchParams(given).get("show") === "largest") {
+    return [note(`The users with the most mail, up to ${LARGEST}. `, link(place, "Show all users")), await largestUsers(context, domain)];
+  }
+  return [note(link(`${place}?show=largest`, "Show the largest users")), await allUsers(context, domain)];
+}
 
 export const users = async (context) => [heading("Users", addUser(context)), await userList(context)];

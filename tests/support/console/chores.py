@@ -45,6 +45,66 @@ def page_through_users(page):
     expect(names.first).to_have_text("u00017@example.org")
 
 
+def find_users(page):
+    names = page.locator("tbody a")
+    visit(page, "users")
+    search(page, "alice lidd")
+    expect(names).to_have_text(["alice@example.org"])
+    page.get_by_role("link", name="Show the largest users").click()
+    expect(names.first).to_have_text("mallory@example.org")
+    visit(page, "domains/shop001.example/users?show=largest")
+    assert {name.split("@")[1] for name in names.all_text_contents()} == {"shop001.example"}
+
+
+def sort_a_list(page):
+    names = page.locator("tbody a")
+    visit(page, "domains/example.org/users?show=largest")
+    press(page, "Next page")
+    for title, order, first in (("User", "ascending", "alice"), ("Size", "descending", "mallory"), ("Last login", "descending", "alice"),
+                                ("State", "ascending", "mallory"), ("State", "descending", "u00004")):  # fmt: skip
+        press(page, title)
+        expect(page.get_by_role("columnheader", name=title)).to_have_attribute("aria-sort", order)
+        expect(names.first).to_have_text(f"{first}@example.org")
+        expect(page.locator(":focus")).to_have_text(title)
+    page.reload()
+    expect(names.first).to_have_text("u00004@example.org")
+    visit(page, "users")
+    expect(page.locator("th button")).to_have_count(0)  # the browser has only one page of this list
+
+
+def read_the_audit_log(page):
+    visit(page, "audit?operation=sign-in")
+    expect(page.locator("td[data-label=Operation]").first).to_have_text("Sign-in")
+    expect(page.locator("td[data-label=Actor]").first).to_contain_text("postmaster@example.org")
+
+
+def pause_destinations(page):
+    visit(page, "queue")
+    page.get_by_role("link", name="Paused destinations").click()
+    change(page, "Add rule", "Save", {"Destination": "all"})
+    press(page, "Add rule")
+    page.get_by_label("Action", exact=True).select_option("soft-bounce")
+    answer(page, "Save", {"Destination": "busy.test"})
+    expect(page.get_by_role("row", name="busy.test")).to_contain_text("Soft bounce")
+    expect(page.get_by_role("row", name="All destinations")).to_contain_text("Paused")
+    change(page, "Resume", "Resume", scope=page.get_by_role("row", name="All destinations"))
+    expect(page.locator("tbody tr")).to_have_count(1)
+
+
+def name_deputies(page):
+    deputies = part(page, "Deputies")
+    visit(page, "users/u00008%40example.org/access")
+    expect(deputies).to_contain_text("This user has no deputy.")
+    press(page, "Add deputy")
+    page.get_by_label("Only read").check()
+    page.get_by_label("May send from this address").check()
+    answer(page, "Save", {"Deputy": "alice@example.org", "Last day": "2099-01-02"})
+    expect(deputies.get_by_role("row", name="alice")).to_contain_text(re.compile("read.*send-as.*2099-01-02"))
+    change(page, "Add deputy", "Save", {"Deputy": "u00009@example.org"})
+    press(deputies.get_by_role("row", name="u00009"), "Remove")
+    expect(deputies.locator("tbody tr")).to_have_count(1)
+
+
 def list_folders_with_one_request(page):
     assert len([url for url in requests_of(page, f"{ALICE}/mailboxes") if "/mailboxes" in url]) == 1
     folders = part(page, "Folders")
@@ -247,9 +307,11 @@ def follow_mail(page):
     expect(part(page, "bob@example.net")).to_contain_text(MARKUP)
     expect(part(page, "u00001@example.org").locator("li strong")).to_have_text(["Stored"])
     visit(page, "history/alice%40example.org")
+    expect(page.get_by_role("row", name="Deleted INBOX").locator("[data-label=Sender]")).to_have_text(["sam@example.net"] * 2)
     page.get_by_role("combobox").select_option("deleted")
     press(page, "Filter")
     expect(page.locator("td[data-label=Event]")).to_have_text(["Deleted INBOX"] * 2)
+    expect(page.locator("td[data-label=Sender]")).to_have_text(["sam@example.net"] * 2)
     visit(page, f"{ALICE}/deleted")
     search(page, "onerror")
     expect(page.locator("td[data-label=Subject]")).to_have_text([MARKUP])
@@ -321,6 +383,13 @@ def help_a_user(page):
     change(page, "Restore by date", "Restore")
     visit(page, "users/u00007%40example.org/access")
     change(page, "Set password", "Set password", {"New password": "another password"})
+    press(page, "Create reset link")
+    answer(page, "Create")
+    expect(page.get_by_role("dialog")).to_contain_text("Give this link to u00007@example.org")
+    expect(page.get_by_role("dialog").locator("code")).to_have_text(re.compile(r"^https://\S+#\S{20,}$"))
+    answer(page, "Close")
+    visit(page, "store")  # not in the help desk's menu, but the overview links to it
+    expect(page.locator("#sections [aria-current]")).to_have_text("Store")
 
 
 def manage_the_own_domain(page):
@@ -338,7 +407,8 @@ def manage_the_own_domain(page):
 
 def main():
     address, *tokens = sys.argv[1:]
-    chores = (page_through_users, list_folders_with_one_request, drop_late_responses, report_an_outage, follow_mail,
+    chores = (page_through_users, find_users, sort_a_list, read_the_audit_log, list_folders_with_one_request, drop_late_responses,
+              report_an_outage, follow_mail, pause_destinations, name_deputies,
               work_by_keyboard_on_a_phone, manage_addresses, manage_the_account, secure_a_stolen_account, manage_a_domain,
               manage_rules, run_the_server)  # fmt: skip
     with chromium() as browser:

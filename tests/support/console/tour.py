@@ -17,6 +17,7 @@ HEIGHT_MAX = {1280: 1600, 390: 2400}
 STARTS = ["domains/example.org", "users/mallory%40example.org", "users/alice%40example.org", "groups/all%40example.org"]
 FORMS = {"routing/test": "?from=sam@example.net&to=mallory@example.org", "retention/preview": "?name=example.org"}
 LINKS = "#sections a, .tabs a, main a[href*='queue/'], main a[href*='quarantine/'], main a[href*='message=']"
+LINKS += ", main a[href$='show=largest']"
 OVERFLOW = """() => [document.documentElement, ...document.querySelectorAll('main :is(.card, .table, td, dd)')]
     .filter((one) => one.scrollWidth > one.clientWidth + 1).map((one) => one.outerHTML.slice(0, 200))"""
 
@@ -49,7 +50,7 @@ def tour(page: Any, directory: str | None) -> dict[str, list[str]]:
         faults += [f"{place} has markup from a user"] * page.locator("main img").count()
         text = page.locator("main").text_content()
         faults += [f"{place} shows {word}" for word in ("undefined", "NaN", "[object", "Invalid Date", "\u202e") if word in text]
-        buttons |= set(page.locator("main button").all_text_contents())
+        buttons |= set(page.locator("main button:not(th button)").all_text_contents())
         for address in page.locator(LINKS).evaluate_all("links => links.map((one) => one.hash.slice(2))"):
             is_wanted = "message=" not in address or (place == "trace" and directory)
             if is_wanted and address + FORMS.get(address, "") not in places:
