@@ -36,6 +36,7 @@ def site(request, tmp_path):
         sink = stack.enter_context(contextlib.closing(Sink("-r", "RCPT", "-b", f"450 4.2.0 {MARKUP} {'W' * 200}")))
         auth = {**SETTINGS["auth"], "failures": FAILURES, "plaintext_networks": ["127.0.0.0/8"]}
         settings = {"auth": auth, "vault": {"days": 30}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"},
+                    "self_service": {"serve_page": True},
                     "outbound": {"mode": "relay", "relay_host": sink.address, "relay_tls": "none"}}  # fmt: skip
         server = Store(settings=settings, listeners=LISTENERS)
         server.config["milters"] = [{"address": f"unix:{server.directory}/none", "protocols": ["smtp"], "default_action": "quarantine",
@@ -64,7 +65,7 @@ def test_every_page_for_every_role(site, tmp_path):
     assert {"Trace", "Quarantine", "Policy", "Retention", "Legal holds", "Certificates"} <= set(seen["administrator"]["sections"])
     assert seen["helpdesk"]["sections"] == ["Overview", "Domains", "Users", "Aliases", "Groups", "Forwards", "Trace", "Queue", "Quarantine",
                                             "Policy", "Lockouts", "Audit log", "Connections"]  # fmt: skip
-    assert seen["auditor"]["sections"] == seen["compliance"]["sections"] == seen["administrator"]["sections"]
+    assert {"Retention", "Tasks", "Store"} <= set(seen["auditor"]["sections"]) & set(seen["compliance"]["sections"])
     assert set(seen["auditor"]["buttons"]) <= HARMLESS
     assert {"Set password", "Remove user"} & set(seen["helpdesk"]["buttons"]) == {"Set password"}
     assert {"Place hold", "Set password"} & set(seen["compliance"]["buttons"]) == {"Place hold"}

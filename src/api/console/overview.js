@@ -10,12 +10,15 @@ import { isLimited, may, mayAll } from "./session.js";
 const SEVERITIES = { critical: ["Critical", "error"], warning: ["Warning", "warning"], notice: ["Notice", "note"] };
 const shownOfAKind = () => (isPhone() ? 1 : 3);
 
+// A remedy quotes commands with backticks.
+const withCode = (text) => text.split("`").map((part, at) => (at % 2 === 1 ? code(part) : part));
+
 // A customer's administrator has no shell.
 function item({ severity, text, remedy, command, page, since, servers }, at) {
   const id = `attention-${at}`;
   const open = page !== "" && link(page, "Open");
   if (open) open.setAttribute("aria-describedby", id);
-  const advice = detail([remedy, " Since ", time(since), servers ? `, on ${servers.join(", ")}.` : "."]);
+  const advice = detail([withCode(remedy), " Since ", time(since), servers ? `, on ${servers.join(", ")}.` : "."]);
   return element("li", {}, badge(...SEVERITIES[severity]), element("div", {}, element("span", { id }, text), advice, !isLimited() && code(command)), open);
 }
 

@@ -105,7 +105,7 @@ export async function trace(context) {
     load: local(found.messages.toReversed()),
     columns: [
       ["Time", opener, "time"],
-      ["Sender", (one) => [senderText(one.sender), one.from && detail(`From: ${brief(one.from, 80)}`), detail(brief(one.message_id, 60))], "title"],
+      ["Sender", (one) => [senderText(one.sender), one.from && detail(["From: ", brief(one.from, 80)]), detail(brief(one.message_id, 60))], "title"],
       ["Recipients", (one) => [outcomes(one), !one.id && detail(brief(one.events.at(-1).reason))]],
     ],
   }), found.more && note(`These are the newest ${found.messages.length} messages. Narrow the search to see older ones.`)];

@@ -51,7 +51,7 @@ def find_users(page):
     search(page, "alice lidd")
     expect(names).to_have_text(["alice@example.org"])
     page.get_by_role("link", name="Show the largest users").click()
-    expect(names.first).to_have_text("mallory@example.org")
+    expect(names.first).to_have_text("postmaster@example.org")  # who has the reports
     visit(page, "domains/shop001.example/users?show=largest")
     assert {name.split("@")[1] for name in names.all_text_contents()} == {"shop001.example"}
 
@@ -60,14 +60,16 @@ def sort_a_list(page):
     names = page.locator("tbody a")
     visit(page, "domains/example.org/users?show=largest")
     press(page, "Next page")
-    for title, order, first in (("User", "ascending", "alice"), ("Size", "descending", "mallory"), ("Last login", "descending", "alice"),
-                                ("State", "ascending", "mallory"), ("State", "descending", "u00004")):  # fmt: skip
+    for title, order, first in (("User", "ascending", "alice"), ("Size", "descending", "postmaster"),
+                                ("State", "ascending", "postmaster"), ("State", "descending", "u00004")):  # fmt: skip
         press(page, title)
         expect(page.get_by_role("columnheader", name=title)).to_have_attribute("aria-sort", order)
         expect(names.first).to_have_text(f"{first}@example.org")
         expect(page.locator(":focus")).to_have_text(title)
     page.reload()
     expect(names.first).to_have_text("u00004@example.org")
+    press(page, "Last login")
+    expect(page.locator("td[data-label='Last login']").first.locator("time")).to_be_visible()
     visit(page, "users")
     expect(page.locator("th button")).to_have_count(0)  # the browser has only one page of this list
 

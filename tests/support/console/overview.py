@@ -13,6 +13,7 @@ def main(address: str, token: str, domains: str, pictures: str) -> None:
         expect(attention).to_contain_text(f"checked for {domains} of {domains} domains", timeout=300000)
         expect(attention.get_by_role("listitem").filter(has_text="no MX record").first).to_be_visible()
         assert attention.get_by_role("listitem").count() < 10
+        expect(attention.locator("small code").first).to_have_text("posthouse dns")
         expect(day.get_by_role("img", name="Received: ")).not_to_have_attribute("aria-label", "Received: none")
         day.get_by_text("Show as a table").press("Enter")
         expect(day.get_by_role("row")).to_have_count(25)
