@@ -22,7 +22,8 @@ pytestmark = [pytest.mark.peer, pytest.mark.slow, pytest.mark.timeout(900)]
 
 SUPPORT = pathlib.Path(__file__).parents[1] / "support"
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
-             for protocol, tls in (("admin", "none"), ("imap", "none"), ("smtp", "starttls"), ("submission", "starttls"))]  # fmt: skip
+             for protocol, tls in (("admin", "none"), ("imap", "none"), ("smtp", "starttls"), ("submission", "starttls"),
+                                   ("jmap", "implicit"))]  # fmt: skip
 CALLERS = {"administrator": ["all"], "helpdesk": ["read,helpdesk"], "auditor": ["read"], "compliance": ["read,compliance"],
            "customer": ["all", "--domain", "example.org"]}  # fmt: skip
 HARMLESS = {"Search", "Filter", "Preview", "Next page", "Copy", "DNS record", "Show", "Show as zone file", "Check again"}
@@ -35,6 +36,7 @@ def site(request, tmp_path):
         sink = stack.enter_context(contextlib.closing(Sink("-r", "RCPT", "-b", f"450 4.2.0 {MARKUP} {'W' * 200}")))
         auth = {**SETTINGS["auth"], "failures": FAILURES, "plaintext_networks": ["127.0.0.0/8"]}
         settings = {"auth": auth, "vault": {"days": 30}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"},
+                    "self_service": {"serve_page": True},
                     "outbound": {"mode": "relay", "relay_host": sink.address, "relay_tls": "none"}}  # fmt: skip
         server = Store(settings=settings, listeners=LISTENERS)
         server.config["milters"] = [{"address": f"unix:{server.directory}/none", "protocols": ["smtp"], "default_action": "quarantine",
@@ -61,6 +63,9 @@ def test_every_page_for_every_role(site, tmp_path):
     faults = [f"{role}: {fault}" for role in CALLERS for fault in seen[role]["faults"]]
     assert not faults, "\n".join(faults)
     assert {"Trace", "Quarantine", "Policy", "Retention", "Legal holds", "Certificates"} <= set(seen["administrator"]["sections"])
+    assert seen["helpdesk"]["sections"] == ["Overview", "Domains", "Users", "Aliases", "Groups", "Forwards", "Trace", "Queue", "Quarantine",
+                                            "Policy", "Lockouts", "Audit log", "Connections"]  # fmt: skip
+    assert {"Retention", "Tasks", "Store"} <= set(seen["auditor"]["sections"]) & set(seen["compliance"]["sections"])
     assert set(seen["auditor"]["buttons"]) <= HARMLESS
     assert {"Set password", "Remove user"} & set(seen["helpdesk"]["buttons"]) == {"Set password"}
     assert {"Place hold", "Set password"} & set(seen["compliance"]["buttons"]) == {"Place hold"}
@@ -82,6 +87,8 @@ def test_an_operators_chores(site):
     drive("chores.py", api.url + "/", Console(site).sign_in(POSTMASTER).token, token_of(site, "helpdesk"), token_of(site, "customer"))
     assert [one["name"] for one in site.json("token", "list")] == ["customer", "helpdesk", "lists"]
     assert len(site.json("message", "list", USER)) == 2
+    assert [(one["destination"], one["action"]) for one in site.json("destination", "list")] == [("busy.test", "soft-bounce")]
+    assert [(one["user"], one["deputy"]) for one in site.json("deputy", "list")] == [("u00008@example.org", USER)]
     assert sorted((one["type"], one["address"], one["target"]) for one in site.json("alias", "list")) == [
         ("alias", "info@example.org", USER),
         ("alias", "u00003@example.org", "zoe@example.org"),
