@@ -14,6 +14,7 @@ QUEUE_FILTERS = {"user", "sender", "recipient", "domain", "state"}
 SHARED = {
     "expire.c": {"anew", "dry-run"}, "lifecycle.c": {"dry-run"}, "queue_filter.c": QUEUE_FILTERS, "rules.c": {"all"},
     "repair.c": {"anew", "part", "parts", "scrub", "wait"}, "time_range.c": {"age"}, "trace_filter.c": {"domains"},
+    "deputy.c": {"access", "read-only", "send-as", "until"},
 }  # fmt: skip
 
 

@@ -116,7 +116,7 @@ def test_a_customer_is_told_why_a_request_is_refused(stack):
     assert '"to" is not in one of your domains' in refusal("POST", "policy", "route-test", body={"from": OUTSIDE, "to": OUTSIDE})
     api.token = everything
     assert refusal("POST", "policy", "route-test", body={"from": "zed@later.example"}) == "to: expected an address"
-    assert refusal("GET", "trace").endswith("messageId, sender, recipient, since or until")
+    assert refusal("GET", "trace").endswith("messageId, sender, recipient, failed, refused, since or until")
     assert refusal("GET", "trace", recipient="<>") == "recipient: expected an address or a domain"
 
 

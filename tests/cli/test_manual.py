@@ -66,6 +66,7 @@ def command_problem(line):
     if name is None:
         is_group = any(known.startswith(f"{words[0]} ") for known in commands()) and not (words[1:] and words[1][0].islower())
         return None if is_group else "no such command"
+    words = words[: words.index("--")] if "--" in words else words
     used = {word.split("=")[0] for word in words if re.match(r"--?[a-z]", word)}
     unknown = set() if name == "sendmail" else used - options(name)
     return f"no option {', '.join(sorted(unknown))}" if unknown else None

@@ -217,6 +217,7 @@ def test_all_are_in_the_documentation(server):
     not_yet = {"posthouse_tls_handshakes_total", "posthouse_logins_total"}
     elsewhere |= {f"posthouse_{check}_results_total" for check in ("spf", "dkim", "dmarc", "blocklist")}  # outbound/test_sender_auth.py
     elsewhere |= {name for name in documented if name.startswith(("posthouse_backup_", "posthouse_mirror_"))}  # their own test files
+    elsewhere.add("posthouse_problems")  # test_problems.py
     elsewhere.add("posthouse_acme_names")  # test_acme.py
     assert documented - written - elsewhere <= not_yet
 

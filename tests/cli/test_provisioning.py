@@ -264,7 +264,7 @@ def test_an_outdated_file_gives_back_nothing_that_a_lockdown_or_a_departure_took
     """
     apply(offline, text)
     offline.cli("user", "lockdown", USER)
-    offline.cli("user", "leave", BOB, "--forward", CAT)
+    offline.cli("user", "leave", BOB)
     result = apply(offline, text)
     assert not result["changed"]
     assert sum("is not added" in one["message"] for one in result["warnings"]) == 6

@@ -8,7 +8,6 @@ import smtplib
 import pytest
 
 from support.account import Account
-from support.imap import uids_of
 from support.jmap import Jmap, Refused
 from support.process import until
 from support.store_migration import ALICE, BOB, DOMAIN, PASSWORD, imap, letter, migrate, store
@@ -103,7 +102,8 @@ def check_clients_after_release(source, target):
         client.command(b"ENABLE QRESYNC")
         client.select(b"INBOX", parameters=b" (QRESYNC (%d %d 1:%d))" % (validity, modseq, max(lost)))
         ranges = [line.words[3] for line in client.lines if line.words[1] == b"VANISHED"]
-        assert lost <= {uid for text in ranges for uid in uids_of(text)}
+        spans = [[int(uid) for uid in one.split(b":")] for text in ranges for one in text.split(b",")]  # one has millions of UIDs
+        assert all(any(span[0] <= uid <= span[-1] for span in spans) for uid in lost)
         assert [int(items[b"UID"]) for _, items in client.fetched] == copied
         assert b"\\Flagged" not in client.fetched[0][1][b"FLAGS"]
         client.command(b"UID FETCH 1:* (FLAGS) (CHANGEDSINCE %d)" % modseq)

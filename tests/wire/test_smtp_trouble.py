@@ -5,6 +5,7 @@ lost; and nothing that was refused is stored."""
 import base64
 import json
 import shutil
+import socket
 
 import pytest
 
@@ -154,3 +155,25 @@ def test_a_forward_to_another_server_is_deferred_while_sending_is_off(own):
     reply = client.say("RCPT TO:<away@example.org>", 451)
     assert reply == "4.3.5 This address forwards to another server, but sending is off (outbound.mode)"
     client.quit()
+
+
+def test_a_group_that_has_used_its_share_of_the_queue():
+    with socket.socket() as relay:
+        relay.bind(("127.0.0.1", 0))  # it does not listen, so the mail stays queued
+        server = WireServer("standard")
+        server.config["outbound"] = {"mode": "relay", "relay_host": "{}:{}".format(*relay.getsockname()), "relay_tls": "none",
+                                     "owner_bytes": 1}  # fmt: skip
+        server.write_config()
+        with server:
+            server.domain_add("example.org")
+            server.alias_add("list@example.org", "pat@example.net", "group")
+            client = Smtp(server).hello()
+            client.data("list@example.org")
+            client.send(MESSAGE)
+            client.expect(250)
+            client.send(b"MAIL FROM:<sender@example.net>\r\n")
+            client.expect(250)
+            client.send(b"RCPT TO:<list@example.org>\r\n")
+            code, text = client.reply()
+            assert code == 451
+            assert text == "4.3.1 Too much mail of this account or domain is queued, try again later"
