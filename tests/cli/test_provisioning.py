@@ -271,7 +271,8 @@ def test_an_outdated_file_gives_back_nothing_that_a_lockdown_or_a_departure_took
 
 
 def test_a_domain_restore_adds_no_deputy(offline, tmp_path):
-    apply(offline, f"{{domains: [example.org], users: [{USER}, {BOB}], rules: {{deputy: [{{user: {USER}, deputy: {BOB}, access: read}}]}}}}")
+    apply(offline, f"{{domains: [example.org], users: [{USER}, {BOB}]}}")
+    offline.cli("deputy", "add", USER, BOB)
     offline.cli("backup", tmp_path / "backup")
     offline.cli("deputy", "remove", USER, BOB)
     restored = offline.cli("restore", tmp_path / "backup", "--domain", "example.org", "--force")

@@ -29,7 +29,7 @@ SETTINGS = {"spam": ["file", "tag"], "spam-forwarding": ["never", "always"], "ou
             "hold-notice": ["on", "off"], "total-per-day": ["1"], "journal": None}
 # The values of an argument, by its name. A string names a method of Requests.
 VALUES = {
-    **dict.fromkeys(["user", "rcptTo"], "user"),
+    **dict.fromkeys(["user", "rcptTo", "deputy"], "user"),
     **dict.fromkeys(["address", "group"], "address"),
     **dict.fromkeys(["target", "who", "identifier", "forward", "sender", "recipient", "mailFrom", "from", "to"], "anybody"),
     **dict.fromkeys(["domain", "source", "new"], "domain"),

@@ -9,7 +9,7 @@ import smtplib
 import pytest
 from incoming import STRANGER, connection, rcpt_code, receive
 from network import new_address
-from sending import PASSWORD, USER, inbox, letter, submit, wait_for_inbox
+from sending import PASSWORD, USER, letter, submit, wait_for_inbox
 
 from support.jmap import CORE, Jmap
 from support.process import until

@@ -21,7 +21,7 @@ MARKER = "zebra"
 OWN, OTHER = "example.org", f"{MARKER}.example"
 SECOND = "second.example"  # the caller's too
 SETTINGS = {"vault": {"days": 7}}
-NAMES = ("user", "domain", "address", "target", "group", "who", "source", "identifier")
+NAMES = ("user", "domain", "address", "target", "group", "who", "source", "identifier", "deputy")
 
 
 @dataclasses.dataclass
@@ -126,7 +126,7 @@ def values_of(domain, stem):
     ids = {key: str(uuid.uuid1(node=1)) for key in ("id", "queued", "deleted", "task")}
     return {**names, **ids, "domain": domain, "source": domain, "name": names["user"], "who": names["user"], "address": names["group"],
             "hold": "0123456789ab", "mailbox": "Work", "selector": "first", "pattern": "example.com", "key": "spam", "part": "count",
-            "queue": "outgoing", "check": "store", "private_key": PRIVATE_KEY}
+            "deputy": names["target"], "queue": "outgoing", "check": "store", "private_key": PRIVATE_KEY}
 
 
 def request_of(route, values, replaced=None):
