@@ -5,6 +5,7 @@ import contextlib
 import email
 import email.policy
 import re
+import smtplib
 import time
 
 import pytest
@@ -193,3 +194,18 @@ def test_who_has_more_than_he_may_is_listed(store):
     store.cli("quota", "set", USER, "--messages", "1")
     (found,) = store.json("recompute-quotas", "example.org", "--rate", "0")
     assert (found["user"], found["messages"], found["messages_max"]) == (USER, 2, 1)
+
+
+def test_a_group_whose_member_with_room_rejects_does_not_defer_other_recipients(online):
+    full, picky, other = (f"{name}@example.org" for name in ("full", "picky", "other"))
+    online.add_alice()
+    for user in (full, picky, other):
+        online.user_add(user, PASSWORD)
+    for member in (full, picky):
+        online.alias_add("team@example.org", member, "group")
+    online.deliver(MESSAGE, full)
+    online.cli("quota", "set", full, "--messages", "1")
+    online.cli("sieve", "put", picky, "main", "--activate", stdin=b'require "reject"; reject "no";')
+    with smtplib.SMTP(*online.address("smtp", "starttls"), local_hostname="client.example", timeout=60) as client:
+        assert client.sendmail("pat@example.net", ["team@example.org", other], MESSAGE) == {}
+    assert len(online.json("message", "list", other)) == 1

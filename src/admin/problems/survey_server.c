@@ -98,7 +98,7 @@ static bool check_datacenters(struct ph_survey *survey, const struct ph_periodic
 }
 
 /* An outage of the store or of a datacenter is one problem, however many jobs it stops.
- * A job that runs on demand stays failing until its next run, so an old error is left out. A mirror's runs may last for days. */
+ * A job stays failing while it has nothing to do, so an error that it has not repeated is left out. A mirror's runs may last for days. */
 static void check_jobs(struct ph_survey *survey, bool is_store_down)
 {
     const struct ph_admin *admin = survey->op->admin;
@@ -112,7 +112,7 @@ static void check_jobs(struct ph_survey *survey, bool is_store_down)
         }
         struct ph_problem problem = {PH_PROBLEM_JOB, .subject = job->name};
         if (job->is_failing &&
-            (job->interval_ms > 0 || ph_real_us(admin->clock) < job->last_error_us + HOUR_US)) {
+            ph_real_us(admin->clock) < job->last_error_us + HOUR_US + (job->interval_ms * UINT64_C(2000))) {
             problem.text = ph_arena_printf(arena, "the job %s fails: %s", job->name, job->last_error.text);
         } else if (job->running_us >= 6 * HOUR_US && !admin->is_mirror) {
             problem.text = ph_arena_printf(arena, "the job %s has not completed a run for %llu hours",

@@ -219,7 +219,10 @@ static int take_room(struct ph_delivery *delivery, uint64_t octets)
         if (has_copy(delivery, &delivery->recipients[i])) {
             result = take_anyway(delivery, &delivery->recipients[i], octets, PH_QUOTA_PASS);
         } else if (!has_reply_each) {
-            result = take_anyway(delivery, &delivery->recipients[i], octets, PH_QUOTA_LAST);
+            /* RCPT accepts a group for a member with room, whose script may then reject the message. A retry would fail again. */
+            const bool is_group = delivery->recipients[i].target_count > 1;
+            result = take_anyway(delivery, &delivery->recipients[i], octets,
+                                 is_group ? PH_QUOTA_PASS : PH_QUOTA_LAST);
         }
     }
     return result == PH_OK && !has_reply_each && count_full(delivery) > 0 ? PH_EOVERQUOTA : result;

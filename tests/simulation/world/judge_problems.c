@@ -12,6 +12,8 @@
 #define LONG_FAULT (45 * SIM_SECOND)
 #define BETWEEN_ANSWERS (5 * SIM_SECOND)
 #define LONGEST_QUIET_TIME (26 * SIM_HOUR) /* of the warnings that the workload can cause */
+#define CHECK_INTERVAL \
+    (6 * SIM_MINUTE) /* after which every server has checked and stored its problems again */
 enum { ANSWERS = 3 };
 
 /* ---- Bugs that test these checks ---- */
@@ -252,15 +254,16 @@ static json_t *find_stale(const json_t *earlier)
     return stale;
 }
 
-/* A leap is a fault too. Its problems get a minute to end, and those that end only by their quiet time get that time. */
+/* A leap is a fault too. Its problems get a minute to end, and those that end only by their quiet time get that time.
+ * That is a leap again, so the rest gets one more check. */
 void sim_judge_cleared(void)
 {
     json_t *stale = sim_history.excused == 0 ? find_stale(NULL) : json_object();
-    for (unsigned round = 0; round < 2 && json_object_size(stale) > 0; round++) {
-        if (round > 0) {
+    for (unsigned round = 0; round < 3 && json_object_size(stale) > 0; round++) {
+        if (round == 1) {
             sim_pass(LONGEST_QUIET_TIME);
         }
-        sim_sleep(SIM_MINUTE);
+        sim_sleep(round < 2 ? SIM_MINUTE : CHECK_INTERVAL);
         stale = find_stale(stale);
     }
     for (void *at = json_object_iter(stale); at != NULL; at = json_object_iter_next(stale, at)) {
