@@ -57,7 +57,7 @@ _posthouse() {
         ["dkim activate"]=" --force"
         ["dkim remove"]=" --yes"
         ["certificate remove"]=" --yes"
-        ["user add"]=" --password-stdin --invite --force"
+        ["user add"]=" --password-stdin --invite --for --force"
         ["user remove"]=" --yes --dry-run --force"
         ["user leave"]=" --yes --dry-run --forward --force"
         ["user lockdown"]=" --dry-run"
