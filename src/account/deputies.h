@@ -24,7 +24,7 @@ bool ph_deputy_access_parse(struct ph_bytes text, struct ph_deputy_access *out_a
 const char *ph_deputy_access_format(const struct ph_deputy_access *access, struct ph_arena *arena);
 
 struct ph_deputation {
-    struct ph_bytes user; /* who is represented */
+    struct ph_bytes user; /* the represented user */
     struct ph_deputy_access access;
     struct ph_deputation *next;
 };

@@ -2,7 +2,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Links with which users set their own password. The link's token is a web session (auth/credential/web_sessions.h), so it ends with
- * the first change of the password, and with every command that ends the user's sessions for good.
+ * the first change of the password, and with every command that revokes the user's sessions.
  */
 #ifndef PH_ADMIN_OPERATIONS_ACCOUNTS_INVITATION_H
 #define PH_ADMIN_OPERATIONS_ACCOUNTS_INVITATION_H
@@ -11,7 +11,7 @@
 
 ph_operation_run ph_op_user_invite;
 
-/* `user add --invite`: calls ADD with a password that nobody knows, and invites the new user. */
+/* `user add --invite`: calls ADD with a random password, and invites the new user. */
 int ph_op_add_invited(struct ph_operation *op,
                       int (*add)(struct ph_operation *op, struct ph_bytes password)) PH_MUST_USE;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The two operations behind `dump` and `apply` (docs/tasks/provisioning.md). Neither changes anything: the command runs the steps of the
+ * The two operations of `dump` and `apply` (docs/tasks/provisioning.md). Neither changes anything: the command runs the steps of the
  * plan as ordinary operations, so each has its own checks, author and audit record.
  *
  * "dump" lists the file in its order. An item has "section", and may have "name" and either a "value" or one "item" of a list.
