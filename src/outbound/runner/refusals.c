@@ -59,7 +59,7 @@ static bool is_by_policy(const struct ph_queue_result *result)
             (strncmp(result->status, "5.7.", 4) == 0 || has_status(result, "7.1")));
 }
 
-/* Of a relay's reply. Other permanent replies would have failed the recipient (outbound/smtp/relay_refusal.c). */
+/* RESULT is a relay's. Other permanent replies would have failed the recipient (outbound/smtp/relay_refusal.c). */
 static bool refuses_site(const struct ph_queue_result *result)
 {
     static const char *const limits[] = {"daily", NULL};
