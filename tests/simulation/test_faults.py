@@ -50,3 +50,10 @@ def test_an_injected_bug_is_found(simulator, bug):
     run = bug.reproduce(simulator)
     assert run and run.plan.site["bug"] == bug.name
     assert simulator.run(run.plan.with_site(bug="none")).violations == []
+
+
+def test_problems_are_mailed_to_an_outside_address(simulator):
+    """Each side of a broken link reports it. One server reports its end."""
+    run = simulator.run(Plan.parse("site digests=1\n+1 a cut 200\n+300 a wait 1\n"), "steps")
+    assert sum("for <watch@example.net>" in line for line in run.trace) == 3
+    assert run.violations == []

@@ -15,7 +15,6 @@ NOT_DRAWN = {
         "import begin, import put, import sweep, import subscribe, import script, import setting, import user, user import, "
         "alias import, account import, backup record, search delete, mailbox recover",
     "only the admin API calls it": "mailbox subscribe-all, task forget",
-    "its link leads to the self-service page, which is not simulated": "user invite",
     "it needs a named administrator's session": "support grant, support revoke",
     "the model has no groups and no mailboxes without an owner": "poster add, poster remove, shared-mailbox create",
     "the model's accounts all have one domain": "domain rename",
@@ -25,10 +24,10 @@ NOT_DRAWN = {
 }  # fmt: skip
 
 SETTINGS = ("display-name quota vacation send-as allowed-sender forwarding policy retention role share user-limit route "
-            "relay-recipient pause soft-bounce token deputy")
+            "relay-recipient pause soft-bounce token deputy domain-group")
 CHORES = ("recompute-quotas index retention deleted expire erase remove-orphaned-content denormalize-metadata check "
           "fix-pop3-inconsistencies solve-mailbox-inconsistencies solve-message-inconsistencies connection lockout reload "
-          "second-factor task")
+          "second-factor user task")
 # In this order, each of them has something to work on.
 STEPS = [
     "deliver ann", "deliver ann", "admin-delete ann", "admin-restore ann", "admin-create-folder ann Lists", "filing-script ann",

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 from simulating.runs import Plan, Run, Simulator, Step, Violation
 
-SIMPLEST_SITE = {"preemption": "0", "nodes": "1", "notifications": "0", "vault_days": "0", "delay_ms": "20"}
+SIMPLEST_SITE = {"preemption": "0", "nodes": "1", "notifications": "0", "vault_days": "0", "digests": "0", "delay_ms": "20"}
 
 
 def without(plan: Plan, unwanted: set[int]) -> Plan:

@@ -26,6 +26,8 @@ static const struct setting {
     {"user-limit", "domain set " SIM_DOMAIN " --user-limit 7777",
      "domain set " SIM_DOMAIN " --user-limit 8888", "domain show " SIM_DOMAIN, "7777"},
     {"suspended-domain", "domain suspend marker.example", "domain resume marker.example", NULL},
+    {"domain-group", "alias add --type group all@" SIM_DOMAIN " @" SIM_DOMAIN,
+     "alias remove all@" SIM_DOMAIN " @" SIM_DOMAIN, "alias list", "all@"},
     {"route", "route add routed.example smtp:203.0.113.25", "route remove routed.example", "route list",
      "routed.example"},
     {"relay-recipient", "relay-recipient add relayed.example", "relay-recipient remove relayed.example",
@@ -55,6 +57,7 @@ static const char *const chores[] = {
     "lockout clear --all",
     "reload",
     "second-factor reset @",
+    "user invite @",
     "task submit recompute-quotas",
 };
 enum { CHORE_COUNT = sizeof chores / sizeof chores[0] };
@@ -62,7 +65,7 @@ enum { CHORE_COUNT = sizeof chores / sizeof chores[0] };
 static const char *place_of_user(const char *command)
 {
     const char *found = strstr(command, " @");
-    return found != NULL ? found + 1 : NULL;
+    return found != NULL && (found[2] == ' ' || found[2] == '\0') ? found + 1 : NULL;
 }
 
 static struct sim_event *begin(unsigned server, const char *command, const char *name)

@@ -9,7 +9,8 @@
 #include "base/json.h"
 #include "simulation/world/plan.h"
 
-#define SETTLING (30 * SIM_MINUTE) /* less than the hour after which servers look for due scrubs */
+#define LONGEST_RETRY (67 * SIM_MINUTE) /* outbound.retry_max_seconds, with its jitter */
+#define SETTLING (30 * SIM_MINUTE)      /* less than the hour after which servers look for due scrubs */
 #define WEEK (170 * SIM_HOUR)
 
 struct account {
@@ -398,7 +399,12 @@ void sim_audit(void)
         (void)sim_admin(server, "queue release --all", NULL);
     }
     await_completion();
+    const int64_t resumed = sim_now();
     sim_pass(SETTLING);
+    /* The retry interval grows with a message's age, so mail that was paused for hours has the longest one. */
+    if (sim_relay_last_deferral() >= resumed - SIM_MINUTE) {
+        sim_pass(LONGEST_RETRY);
+    }
     try_all_secrets();
     accounts all = find_accounts();
     sim_judge_listings(); /* before the audit excuses anybody */

@@ -244,7 +244,8 @@ static json_t *find_stale(const json_t *earlier)
         for (size_t i = 0; i < json_array_size(items); i++) {
             json_t *item = json_array_get(items, i);
             const char *id = ph_json_text_or_empty(item, "id");
-            const bool is_true = strcmp(id, "problem-mail//postmaster") == 0; /* the site has no postmaster */
+            /* The site has no postmaster. */
+            const bool is_true = sim_settings.digests == 0 && strcmp(id, "problem-mail//postmaster") == 0;
             if ((earlier == NULL || json_object_get(earlier, id) != NULL) && !is_true &&
                 !has_cause(server, item)) {
                 json_object_set(stale, id, item);

@@ -191,6 +191,7 @@ void sim_plan_draw(uint64_t seed, const char *profile, sim_plan *plan)
     sim_settings.notifications = sim_below(&d.random, 2);
     sim_settings.vault_days = sim_number(draw_from(&d.random, "0 0 30"));
     sim_settings.preemption = sim_number(draw_from(&d.random, "0 4 32"));
+    sim_settings.digests = sim_chance(&d.random, 30);
     draw_weights(&d);
     draw_past(&d);
     for (int64_t left = sim_between(&d.random, 1, 3); left > 0; left--) {
@@ -210,7 +211,7 @@ static const struct {
     {"servers", &sim_settings.servers},       {"nodes", &sim_settings.nodes},
     {"delay_ms", &sim_settings.delay_ms},     {"notifications", &sim_settings.notifications},
     {"vault_days", &sim_settings.vault_days}, {"preemption", &sim_settings.preemption},
-    {"schedule", &sim_settings.schedule},
+    {"digests", &sim_settings.digests},       {"schedule", &sim_settings.schedule},
 };
 
 const char *sim_step_text(const struct sim_step *step)

@@ -56,6 +56,9 @@ static void write_config(unsigned number)
     fprintf(file, "cluster: {notifications: %s, address: %s}\n",
             sim_settings.notifications != 0 ? "true" : "false", address);
     fprintf(file, "sendmail: {socket: %s/sendmail.sock}\n", server->directory);
+    if (sim_settings.digests != 0) {
+        fprintf(file, "problems: {mail_to: [watch@" SIM_OUTSIDE_DOMAIN "]}\n");
+    }
     fprintf(file, "vault: {days: %u}\n", (unsigned)sim_settings.vault_days);
     fprintf(file, "outbound: {mode: relay, relay_host: '203.0.113.25:25', relay_tls: none}\n");
     fprintf(

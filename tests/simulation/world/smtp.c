@@ -101,16 +101,38 @@ static unsigned find_answered(const char *text)
     return id == NULL ? 0 : (unsigned)strtoul(id + strlen(field), NULL, 10);
 }
 
+struct deferral {
+    unsigned message;
+    int64_t time; /* 0: the message has come again */
+};
+
+static PH_ARRAY(struct deferral) deferrals;
+
+int64_t sim_relay_last_deferral(void)
+{
+    int64_t last = 0;
+    for (size_t i = 0; i < deferrals.count; i++) {
+        last = deferrals.items[i].time > last ? deferrals.items[i].time : last;
+    }
+    return last;
+}
+
+static bool defer_once(unsigned message)
+{
+    for (size_t i = 0; i < deferrals.count; i++) {
+        if (deferrals.items[i].message == message) {
+            deferrals.items[i].time = 0;
+            return false;
+        }
+    }
+    ph_array_push(&deferrals, (struct deferral){message, sim_now()});
+    return true;
+}
+
 static const char *take_message(const char *text, const char *sender, const char *recipient)
 {
-    static PH_ARRAY(unsigned) deferred;
     const struct sim_item item = sim_identify(text);
-    bool is_deferred = strstr(recipient, "<busy@") != NULL;
-    for (size_t i = 0; i < deferred.count; i++) {
-        is_deferred &= deferred.items[i] != item.message;
-    }
-    if (is_deferred) {
-        ph_array_push(&deferred, item.message);
+    if (strstr(recipient, "<busy@") != NULL && defer_once(item.message)) {
         return "451 4.3.0 try again later";
     }
     const char *what = sim_printf("the relay gets %sm%u for %s", item.is_notice ? "a notice about " : "",

@@ -28,6 +28,7 @@ struct sim_settings {
     uint64_t delay_ms;
     uint64_t notifications;
     uint64_t vault_days;
+    uint64_t digests; /* problems are mailed to an outside address */
     uint64_t preemption;
 };
 
@@ -68,6 +69,8 @@ unsigned sim_http(unsigned server, const char *method, const char *path, const c
 
 /* Starts the relay. It refuses gone@, defers each message for busy@ once, and accepts the rest. */
 void sim_relay_start(void);
+/* Returns when the relay last deferred a message that it has not seen again, or 0. */
+int64_t sim_relay_last_deferral(void);
 
 /* ---- A connection of lines ---- */
 
