@@ -63,6 +63,7 @@ const char *ph_deputy_access_format(const struct ph_deputy_access *access, struc
 struct search {
     struct ph_arena *arena;
     uint64_t now_us;
+    bool wants_deputies;
     struct ph_deputation *first;
 };
 
@@ -72,33 +73,48 @@ static void take_rule(struct ph_bytes name, struct ph_bytes value, void *ctx)
     struct search *search = ctx;
     struct ph_deputation item = {.next = search->first};
     if (ph_deputy_access_parse(value, &item.access) && search->now_us < item.access.end_us) {
-        const struct ph_bytes subject = ph_bytes_first(name, ph_bytes_find(name, '\t'));
-        item.user = ph_arena_bytes(search->arena, ph_bytes_from(subject, TERM_PREFIX_BYTES));
+        const size_t tab = ph_bytes_find(name, '\t');
+        const struct ph_bytes term =
+            search->wants_deputies ? ph_bytes_from(name, tab + 1) : ph_bytes_first(name, tab);
+        item.user = ph_arena_bytes(search->arena, ph_bytes_from(term, TERM_PREFIX_BYTES));
         search->first = ph_arena_copy(search->arena, &item, sizeof item);
     }
 }
 
-struct ph_deputation *ph_deputations_of(struct ph_accounts *accounts, struct ph_bytes deputy,
-                                        struct ph_arena *arena)
+static struct ph_deputation *find_others(struct ph_accounts *accounts, struct ph_bytes name,
+                                         bool wants_deputies, struct ph_arena *arena)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
     if (!ph_account_state_is_used(states, PH_RULE_DEPUTY)) {
         return NULL;
     }
-    struct search search = {arena, ph_account_states_now_us(states)};
+    struct search search = {arena, ph_account_states_now_us(states), wants_deputies};
     const char *term =
-        ph_arena_printf(arena, "u:%s", ph_arena_strdup(arena, ph_identity_key(states, deputy, arena)));
-    ph_account_state_each_with_key(states, PH_RULE_DEPUTY, ph_bytes_str(term), take_rule, &search);
+        ph_arena_printf(arena, "u:%s", ph_arena_strdup(arena, ph_identity_key(states, name, arena)));
+    (wants_deputies ? ph_account_state_each : ph_account_state_each_with_key)(
+        states, PH_RULE_DEPUTY, ph_bytes_str(term), take_rule, &search);
     for (struct ph_deputation **link = &search.first; *link != NULL;) {
         struct ph_deputation *item = *link;
         if (ph_identity_find(states, item->user, arena, &item->user) &&
-            !ph_domains_are_apart(accounts, item->user, deputy)) {
+            !ph_domains_are_apart(accounts, item->user, name)) {
             link = &item->next;
         } else {
             *link = item->next;
         }
     }
     return search.first;
+}
+
+struct ph_deputation *ph_deputations_of(struct ph_accounts *accounts, struct ph_bytes deputy,
+                                        struct ph_arena *arena)
+{
+    return find_others(accounts, deputy, false, arena);
+}
+
+struct ph_deputation *ph_deputies_of(struct ph_accounts *accounts, struct ph_bytes user,
+                                     struct ph_arena *arena)
+{
+    return find_others(accounts, user, true, arena);
 }
 
 const struct ph_deputation *ph_deputation_find(const struct ph_deputation *list, struct ph_bytes user)

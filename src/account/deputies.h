@@ -32,6 +32,9 @@ struct ph_deputation {
 /* Lists, in ARENA, whom the canonical DEPUTY represents now. Users of a domain that is isolated from the deputy's are left out. */
 struct ph_deputation *ph_deputations_of(struct ph_accounts *accounts, struct ph_bytes deputy,
                                         struct ph_arena *arena);
+/* Lists the deputies of the canonical USER in the same way. Each item's `user` is a deputy. */
+struct ph_deputation *ph_deputies_of(struct ph_accounts *accounts, struct ph_bytes user,
+                                     struct ph_arena *arena);
 /* Returns the item of LIST for USER, or NULL. */
 const struct ph_deputation *ph_deputation_find(const struct ph_deputation *list, struct ph_bytes user);
 

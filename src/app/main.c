@@ -41,6 +41,20 @@ static int (*const runners[PH_CLI_KIND_COUNT])(const struct ph_cli_call *call) =
     [PH_CLI_KIND_SENDMAIL] = ph_cli_sendmail,
 };
 
+enum { NAGIOS_UNKNOWN = 3 };
+
+/* Looks at the words, because parsing may have stopped before the option. */
+static bool is_plugin(int argc, char **argv)
+{
+    bool has_command = false;
+    bool has_option = false;
+    for (int i = 1; i < argc; i++) {
+        has_command |= strcmp(argv[i], "attention") == 0;
+        has_option |= strcmp(argv[i], "--check") == 0;
+    }
+    return has_command && has_option;
+}
+
 int main(int argc, char **argv)
 {
     struct ph_cli_call call;
@@ -49,7 +63,7 @@ int main(int argc, char **argv)
     ph_terminal_guard(ph_cli_has(&call, PH_CLI_JSON));
     if (result != PH_OK) {
         ph_help_print_mistake(stderr, ph_help_width(STDERR_FILENO), &call, &err);
-        return EX_USAGE;
+        return is_plugin(argc, argv) ? NAGIOS_UNKNOWN : EX_USAGE;
     }
     if (ph_cli_has(&call, PH_CLI_HELP)) {
         ph_help_print(stdout, ph_help_width(STDOUT_FILENO), &call);

@@ -148,6 +148,7 @@ sources = files(
   'setup/zone_command.c',
   'storage/encryption.c',
   'storage/layers.c',
+  'storage/layers_admin.c',
   'storage/ldap.c',
   'storage/oidc.c',
   'storage/residency.c',

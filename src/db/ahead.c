@@ -25,7 +25,7 @@ void ph_db_ahead_add(struct ph_db *db, struct ph_db_read read)
         return;
     }
     if (!ph_db_ahead_has_any()) {
-        ph_db_count_round(db);
+        ph_db_count_round(db, read.stmt);
     }
     ph_array_push(&sent, (struct sent){read, rows});
 }

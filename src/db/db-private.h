@@ -78,6 +78,7 @@ struct ph_stmt_counters {
     atomic_uint_fast64_t buckets[PH_METRICS_BUCKETS];
     atomic_uint_fast64_t failures;
     atomic_uint_fast64_t conditional;
+    atomic_uint_fast64_t rounds;
 };
 
 enum { PH_LIST_PLACES = 16384, PH_DB_OPTIONAL_TABLES_MAX = 32 };
@@ -123,7 +124,7 @@ void ph_db_rows_fini(struct ph_rows *rows);
 void ph_db_count(struct ph_db *db, enum ph_stmt stmt, const struct ph_span *span, uint64_t spent_us,
                  bool has_failed);
 void ph_db_count_conditional(struct ph_db *db, enum ph_stmt stmt);
-void ph_db_count_round(struct ph_db *db);
+void ph_db_count_round(struct ph_db *db, enum ph_stmt stmt); /* the first statement of the read or plan */
 
 void ph_date_guard_free(struct ph_date_guard *guard);
 

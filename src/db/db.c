@@ -39,8 +39,9 @@ void ph_db_count_conditional(struct ph_db *db, enum ph_stmt stmt)
     atomic_fetch_add_explicit(&db->counters[stmt].conditional, 1, memory_order_relaxed);
 }
 
-void ph_db_count_round(struct ph_db *db)
+void ph_db_count_round(struct ph_db *db, enum ph_stmt stmt)
 {
+    atomic_fetch_add_explicit(&db->counters[stmt].rounds, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&db->rounds, 1, memory_order_relaxed);
 }
 
@@ -173,6 +174,7 @@ void ph_db_stats(struct ph_db *db, enum ph_stmt stmt, struct ph_stmt_stats *out_
         .failures = atomic_load_explicit(&counters->failures, memory_order_relaxed),
         .total_us = atomic_load_explicit(&counters->total_us, memory_order_relaxed),
         .conditional = atomic_load_explicit(&counters->conditional, memory_order_relaxed),
+        .rounds = atomic_load_explicit(&counters->rounds, memory_order_relaxed),
     };
     for (unsigned i = 0; i < PH_METRICS_BUCKETS; i++) {
         out_stats->buckets[i] = atomic_load_explicit(&counters->buckets[i], memory_order_relaxed);
@@ -210,7 +212,7 @@ int ph_db_query_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
     }
     int result = db->engine->query(db, stmt, params, param_count, out_rows, err);
     if (!db->engine->counts_itself) {
-        ph_db_count_round(db);
+        ph_db_count_round(db, stmt);
     }
     if (result != PH_OK) {
         if (!db->engine->counts_itself) {

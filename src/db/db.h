@@ -156,6 +156,7 @@ struct ph_stmt_stats {
     uint64_t buckets[PH_METRICS_BUCKETS]; /* of count: by how long they took (base/metrics.h) */
     uint64_t
         conditional; /* of count: those that needed consensus (Cassandra), or may apply or not (SQLite) */
+    uint64_t rounds; /* the share of ph_db_rounds of the reads and plans that start with this statement */
 };
 /* Plans that were submitted and are in no transaction yet; on Cassandra, those under way. */
 unsigned ph_db_waiting(struct ph_db *db);

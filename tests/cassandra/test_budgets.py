@@ -34,12 +34,12 @@ TIMED = ("TEXT_INDEX_LIST_IDS", "TASK_LIST", "ACCOUNT_CHANGES", "CLUSTER_NODE_LI
 
 def figures(server):
     status = json.loads(server.cli("--json", "status").stdout)
-    # Tasks, account states and the list of servers are polled on a timer, with one statement in one round. That is no cost of a request.
-    polls = sum(status["statements"].pop(name, {"count": 0})["count"] for name in TIMED)
+    # Tasks, account states and the list of servers are polled on a timer. That is no cost of a request.
+    polls = sum(status["statements"].pop(name, {"rounds": 0})["rounds"] for name in TIMED)
     # The change log is counted separately. How often its newest entries are read depends on timing, so that is no round here.
+    polls += sum(status["statements"].get(name, {"rounds": 0})["rounds"] for name in ("CHANGE_LOG_NEWEST", "CHANGE_LOG_CLOCK"))
     log = {name.removeprefix("CHANGE_LOG_"): status["statements"].pop(name)["count"]
            for name in list(status["statements"]) if name.startswith("CHANGE_LOG_")}  # fmt: skip
-    polls += log.get("NEWEST", 0) + log.get("CLOCK", 0)
     statements = status["statements"].values()
     return types.SimpleNamespace(
         log=log,
@@ -81,7 +81,6 @@ class Costs:
         while True:
             time.sleep(0.2)
             now = figures(self.server)
-            # A poll in flight already counts as a round, but not yet as a statement.
             if (now.count, now.log, now.rounds) == (last.count, last.log, last.rounds):
                 return now
             last = now

@@ -14,6 +14,7 @@ from one_node import DOMAIN
 from support.account import Account
 from support.certificates import Authority
 from support.posthouse import BINARY, Server
+from support.problems import assert_reported
 from support.s3 import BUCKET, OWNER, Service
 from support.tls_front import TlsFront
 
@@ -261,6 +262,7 @@ def test_what_could_not_be_removed_from_a_missing_bucket_is_named(server, servic
             time.sleep(0.02)
         assert "NoSuchBucket" in server.events("content-left")[-1]["reason"]
         assert int(server.events("content-left")[-1]["count"]) >= len(left)
+        assert_reported(server, "content-left", "NoSuchBucket")
     finally:
         aside.rename(bucket)
     assert service.objects("own") == left

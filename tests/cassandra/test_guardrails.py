@@ -11,6 +11,7 @@ from one_node import DATACENTER, DOMAIN, on_cassandra
 from support.cassandra import PATIENCE, Node
 from support.cql_relay import CqlRelay, string
 from support.posthouse import Server
+from support.problems import assert_reported
 from support.process import until
 
 INVALID = 0x2200
@@ -63,3 +64,4 @@ def test_a_refusal_is_shown_whole(make_keyspace, node, session):
         assert fits in refuse(fits)
         refuse(too_long)
         assert [event["reason"] for event in server.events("cassandra-refused")] == [f"DOMAIN_INSERT: {too_long}"]
+        assert_reported(server, "cassandra-refused", "DOMAIN_INSERT")

@@ -22,6 +22,7 @@ from support.imap import Client
 from support.jmap import Jmap
 from support.metrics import metrics_of
 from support.posthouse import Server
+from support.problems import assert_reported
 from support.push_service import PushService, subscribe, verify
 
 PASSWORD = "correct-horse-battery"
@@ -257,6 +258,7 @@ def test_a_peer_in_another_datacenter(pair, user, session):
         assert is_polling(pair.reader)
         wait_for(lambda: b"server far.example.org does not answer on UDP" in health())
         assert is_polling(pair.reader) and pair.reader.events("peer-unreachable")
+        assert_reported(pair.reader, "peers", "far.example.org")
         with idle(pair.reader, user):
             wait_for(lambda: not is_quiet(pair.reader))
 

@@ -265,3 +265,16 @@ def test_the_api_and_the_self_service_page():
 
         assert [api.status("DELETE", f"/holds/{user}/{hold['id']}") for _ in range(2)] == [200, 404]
         assert server.json("deleted", "purge", "--yes") == {"deleted": 1} and vault(server, user) == ["recent"]
+
+
+def test_a_repeated_restore_adds_no_copy_of_held_mail(site):
+    site.add(ANN)
+    place(site, ANN)
+    site.run("mailbox", "create", ANN, "Old")
+    with holds.imap(site, ANN) as client:
+        client.command(b"APPEND Old " + holds.literal("once"))
+    for _ in range(2):
+        site.run("mailbox", "delete", ANN, "Old")
+        assert site.json("deleted", "restore", ANN, "--since", "1h")["restored"] == 1
+        assert b"no deleted message matches" in site.server.cli("deleted", "restore", ANN, "--since", "1h", check=False).stderr
+        assert site.inbox(ANN, "Old") == ["once"]

@@ -116,6 +116,8 @@ def test_attention_checks_the_dns_in_the_background(server: Any, names: Any) -> 
     publish(names, "d001.example")
     assert own.status("GET", "/domains/d001.example/dns") == 200
     assert own.ask("GET", "/attention")[1]["items"] == []
+    server.cli("dkim", "generate", "d001.example", "--algorithm", "ed25519")
+    assert settled(own)["items"] == [] and any("._domainkey.d001.example" in str(question) for question in names.asked)
 
 
 def test_attention_has_failed_backups_and_health_checks(server: Any) -> None:

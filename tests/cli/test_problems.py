@@ -43,6 +43,7 @@ def plugin(server: Any, *words: str) -> tuple[int, str]:
 def test_every_reader_shows_a_failed_reload_until_one_succeeds(server: Any) -> None:
     good = server.config_path.read_text()
     assert plugin(server) == (0, "POSTHOUSE OK - no problems | critical=0 warning=0")
+    assert server.cli("attention", "--bogus", "--check", check=False).returncode == 3
     server.config_path.write_text(good + "\nno|such_key: 1\n")
     server.process.send_signal(signal.SIGHUP)
     until(lambda: server.events("reload-failed"))

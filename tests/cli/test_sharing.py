@@ -84,3 +84,22 @@ def test_a_deputy_needs_both_scopes_to_send_and_ends_with_the_last_day(make_serv
         server.start()
         with sharing.Session(server, ann) as imap:
             assert (bool(sharing.listed(imap, owner)), sharing.may_send_as(server, ann, owner)) == (has_access, has_access)
+
+
+@pytest.mark.parametrize("source", ["vault", "backup"])
+def test_a_restored_folder_stays_hidden_from_a_deputy(make_server, tmp_path, source):
+    server = make_server(settings=sharing.SETTINGS | {"vault": {"days": 30}}, listeners=lifecycle.LISTENERS)
+    owner, ann = users(server, "owner", "ann")
+    server.cli("mailbox", "create", owner, "Private")
+    with Session(server, owner) as imap:
+        imap.command(b"APPEND Private {14+}\r\nSubject: a\r\n\r\n")
+    server.cli("mailbox", "grant", "--", owner, "Private", f"-{ann}", "lrswite")
+    server.cli("deputy", "add", owner, ann)
+    server.cli("backup", str(tmp_path / "backup"))
+    server.cli("mailbox", "delete", owner, "Private", "--yes")
+    server.cli(*(("deleted", "restore", owner, "--since", "1h") if source == "vault" else ("restore", str(tmp_path / "backup"), "--user", owner)))
+    with Session(server, ann) as imap:
+        assert "Private" not in listed(imap, owner)
+    server.cli("mailbox", "revoke", "--", owner, "Private", f"-{ann}")
+    with Session(server, ann) as imap:
+        assert "Private" in listed(imap, owner)

@@ -159,8 +159,11 @@ def test_a_full_account_is_its_customers_problem_until_the_message_fits(make_sit
     assert (item["kind"], item["domain"]) == ("account-full", "example.org") and f"{USER} is over quota" in item["text"]
     assert [one["id"] for one in problems(server)] == [item["id"]] and problems(server, rival) == []
     assert server.cli(*item["command"].split()[1:]).returncode == 0
+    server.stop()
+    server.start()
+    assert [one["id"] for one in problems(server)] == [item["id"]]
     server.cli("quota", "set", USER, "--bytes", "5000")
-    assert problems(server, own) == []
+    assert problems(server) == []
 
     server.cli("quota", "set", USER, "--messages", "0")
     server.cli("route", "test", "--from", "carol@example.com", "--to", USER, check=False)

@@ -9,6 +9,7 @@ from sending import USER, inbox, letter, submit
 
 from support import undeliverable
 from support.metrics import metrics_of
+from support.problems import assert_reported
 from support.process import until
 from support.queue_admin import queued
 from support.undeliverable import CAROL, DOCTOR, INFO, attention, only_held, receive
@@ -128,6 +129,7 @@ def test_strangers_cannot_hold_more_than_the_limit(make_forwarder):
     assert only_held(server, 2) == held
     assert attention(server)["undeliverable-limit"]["severity"] == "critical"
     assert "forged3" in server.events("undeliverable-not-held")[0]["sender"]
+    assert_reported(server, "mail-lost")
     assert metrics_of(server).get("posthouse_outbound_notifications_total", type="unheld") == 1
 
     server.alias_add(USER, "alice@example.net", "forward")

@@ -39,6 +39,9 @@ static int begin(void *ctx, const struct ph_import_folder *folder, bool *out_kee
         json_pack("{s:s, s:o, s:I, s:I, s:I, s:b}", "user", import->user, "mailbox", name, "uid_validity",
                   (json_int_t)folder->uid_validity, "uid_next", (json_int_t)folder->uid_next, "origin",
                   (json_int_t)folder->origin, "dry_run", import->is_dry);
+    if (import->restores) {
+        json_object_set_new(arguments, "restores", json_true());
+    }
     int code = ask(import, "import begin", arguments, NULL, &result, err);
     *out_keeps_uids = json_is_true(json_object_get(result, "keeps_uids"));
     counts->renewed = number_of(result, "new_uid_validity");

@@ -14,6 +14,7 @@ struct ph_account_import {
     bool is_dry;
     bool wants_verify;
     bool adds_copies; /* see struct ph_import_into */
+    bool restores;    /* see PH_ADOPT_RESTORE */
     ph_admin_ask_function *ask;
     void *ask_ctx;
     char separator; /* the store's; set by ph_account_import_check */

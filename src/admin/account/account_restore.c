@@ -249,6 +249,7 @@ static struct ph_account_import import_of(const struct ph_account_restore *resto
         .user = restore->user,
         .wants_verify = true,
         .adds_copies = true,
+        .restores = true,
         .ask = restore->live.ask,
         .ask_ctx = restore->live.ctx,
     };

@@ -19,9 +19,10 @@ struct ph_dns_watch {
     struct ph_admin *admin;
     struct ph_periodic *job;
     atomic_bool is_ending;
-    pthread_mutex_t lock; /* for the rest */
-    json_t *states;       /* by name */
-    json_t *pending;      /* names as keys, in the order of their checks */
+    atomic_uint forgotten; /* counts calls, so that a check that began earlier is not kept */
+    pthread_mutex_t lock;  /* for the rest */
+    json_t *states;        /* by name */
+    json_t *pending;       /* names as keys, in the order of their checks */
 };
 
 static int64_t now_ms(const struct ph_admin *admin)
@@ -68,7 +69,8 @@ static json_t *failure_of(const json_t *result)
 }
 
 /* Takes the reference to FAILURE. */
-static void keep(struct ph_dns_watch *watch, const char *name, const json_t *findings, json_t *failure)
+static void keep(struct ph_dns_watch *watch, const char *name, const json_t *findings, json_t *failure,
+                 unsigned forgotten)
 {
     json_t *problems = json_array();
     for (size_t i = 0; i < json_array_size(findings); i++) {
@@ -80,14 +82,28 @@ static void keep(struct ph_dns_watch *watch, const char *name, const json_t *fin
     json_t *state = json_pack("{s:I, s:o, s:o}", "time_ms", (json_int_t)now_ms(watch->admin), "problems",
                               problems, "failure", failure);
     pthread_mutex_lock(&watch->lock);
-    json_object_set_new(watch->states, name, state);
+    if (forgotten == watch->forgotten) {
+        json_object_set(watch->states, name, state);
+    }
     pthread_mutex_unlock(&watch->lock);
+    json_decref(state);
+}
+
+void ph_dns_watch_forget(struct ph_dns_watch *watch, const char *domain)
+{
+    if (watch != NULL) {
+        pthread_mutex_lock(&watch->lock);
+        watch->forgotten++;
+        json_object_del(watch->states, domain);
+        pthread_mutex_unlock(&watch->lock);
+    }
 }
 
 int ph_dns_watch_check(struct ph_admin *admin, const char *domain, enum ph_dns_detail detail,
                        const char *failure, json_t **out_result, struct ph_error *err)
 {
     struct ph_dns_query query = {.domain = domain[0] == '\0' ? NULL : domain, .detail = detail};
+    const unsigned forgotten = admin->dns_watch != NULL ? admin->dns_watch->forgotten : 0;
     *out_result = NULL;
     if (failure[0] == '\0') {
         open_dns(admin, &query);
@@ -99,7 +115,8 @@ int ph_dns_watch_check(struct ph_admin *admin, const char *domain, enum ph_dns_d
     if (admin->dns_watch != NULL) {
         keep(admin->dns_watch, domain, json_object_get(*out_result, "findings"),
              result == PH_OK ? failure_of(*out_result)
-                             : json_string("the domain could not be read from the store"));
+                             : json_string("the domain could not be read from the store"),
+             forgotten);
     }
     return result;
 }

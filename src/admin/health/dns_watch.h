@@ -44,4 +44,7 @@ int ph_dns_watch_check(struct ph_admin *admin, const char *domain, enum ph_dns_d
  * NULL if there is none. A missing or old state is refreshed in the background, and *OUT_IS_PENDING is set while that lasts. */
 json_t *ph_dns_watch_get(struct ph_dns_watch *watch, const char *domain, bool *out_is_pending);
 
+/* Drops the state of DOMAIN, because it needs other records now. WATCH may be NULL. */
+void ph_dns_watch_forget(struct ph_dns_watch *watch, const char *domain);
+
 #endif

@@ -65,6 +65,9 @@ json_t *ph_problem_item(struct ph_problem problem)
         (json_int_t)(problem.since_us / 1000000), "last_s",
         (json_int_t)(kind->survives_restart ? problem.last_us / 1000000 : 0), "of_site",
         kind->source == PH_SOURCE_SITE_CHECK, "customer_remedy", kind->customer_remedy, "needs", kind->needs);
+    if (problem.bytes > 0) {
+        json_object_set_new(item, "bytes", json_integer((json_int_t)problem.bytes));
+    }
     ph_arena_fini(&arena);
     return item;
 }
@@ -133,6 +136,7 @@ static void learn(const struct ph_problem_watch *watch, const json_t *row, bool 
         struct ph_problem problem = {.text = ph_json_text_or_empty(item, "text"),
                                      .subject = ph_json_text(item, "subject"),
                                      .domain = ph_json_text(item, "domain"),
+                                     .bytes = (uint64_t)ph_json_number(item, "bytes"),
                                      .since_us = (uint64_t)ph_json_number(item, "since_s") * 1000000,
                                      .last_us = (uint64_t)ph_json_number(item, "last_s") * 1000000};
         for (problem.id = 0; problem.id < PH_PROBLEM_COUNT && (is_own || ph_json_flag(item, "of_site"));

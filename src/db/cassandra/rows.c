@@ -363,7 +363,7 @@ int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
     int result = start((struct ph_cassandra *)db, &read, false, NULL, &rows, err);
     if (result == PH_OK) {
         if (rows->has_coming) {
-            ph_db_count_round(db);
+            ph_db_count_round(db, stmt);
         }
         result = await_first(rows, err);
     }
@@ -463,7 +463,7 @@ static void take_flight(struct reading *reading, struct flight *flight,
 static int end_reading(const struct reading *reading, const struct ph_plan *beside, int written)
 {
     if (reading->has_asked && beside == NULL) {
-        ph_db_count_round(&reading->engine->db);
+        ph_db_count_round(&reading->engine->db, reading->reads[0].stmt);
     }
     if (reading->result == PH_OK && beside != NULL && written != PH_OK && reading->err != NULL) {
         *reading->err = beside->error;

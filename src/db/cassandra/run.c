@@ -449,7 +449,7 @@ static void pump(struct ph_cassandra_run *run)
             ph_cassandra_step_fill(run);
             run->step++;
             if (is_awaited(run)) {
-                ph_db_count_round(&run->engine->db);
+                ph_db_count_round(&run->engine->db, run->plan->first->stmt);
             }
             break;
         case LEAVE: return;

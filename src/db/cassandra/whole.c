@@ -75,7 +75,7 @@ static int run(struct whole *whole, const struct ph_plan *plan, struct ph_error 
         .consistency = PH_CQL_EACH_QUORUM, .serial_consistency = PH_CQL_SERIAL, .is_idempotent = true};
     enum ph_stmt stmt = plan->first->stmt;
     uint64_t begun_us = ph_mono_us(db->clock);
-    ph_db_count_round(db);
+    ph_db_count_round(db, stmt);
     ph_pool_blocking_begin();
     ph_cassandra_request_execute_batch(whole->first, &settings, on_answer, whole);
     pthread_mutex_lock(&whole->lock);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "account/account_state.h"
+#include "account/deputies.h"
 #include "account/domain_settings.h"
 #include "account/mapping/groups.h"
 #include "base/mem.h"
@@ -338,6 +339,28 @@ int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
         ph_shares_forget(mailboxes);
     }
     free(reading.rows);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_acl_hide_from_deputies(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                              struct ph_error *err)
+{
+    if (mailboxes->account_states == NULL || mailboxes->caps.acl_is_read_only ||
+        ph_mailbox_name_is_inbox(row->name)) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct setting setting = {
+        .mailboxes = mailboxes, .row = *row, .how = PH_ACL_REPLACE, .rights = PH_RIGHTS_ALL};
+    int result = PH_OK;
+    for (const struct ph_deputation *item = ph_deputies_of(mailboxes->accounts, row->user, &arena);
+         item != NULL && result == PH_OK; item = item->next) {
+        setting.identifier =
+            ph_bytes_str(ph_arena_printf(&arena, "-%s", ph_arena_strdup(&arena, item->user)));
+        result = set_entry(&setting, err);
+    }
     ph_arena_fini(&arena);
     return result;
 }

@@ -17,6 +17,8 @@
 
 #include "mailbox/acl/rights.h"
 
+struct ph_mailbox_row;
+
 enum { PH_ACL_ENTRIES_MAX = 1000 }; /* of one mailbox */
 
 /* As it is stored. A name without domain is of the domain of OWNER. PH_EINVALID: nobody can have such a name. */
@@ -43,6 +45,9 @@ bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_by
 /* MAILBOX, which is new, gets the list of PARENT; none where James has the lists. */
 int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
                    const struct ph_uuid *mailbox, struct ph_error *err) PH_MUST_USE;
+/* Gives a mailbox that was just created again negative entries for its owner's deputies, because the deleted one may have had them. */
+int ph_acl_hide_from_deputies(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                              struct ph_error *err) PH_MUST_USE;
 /* Whatever was given to USER, or taken from him: the account is removed. */
 int ph_acl_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                        struct ph_error *err) PH_MUST_USE;

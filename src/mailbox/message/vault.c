@@ -23,7 +23,7 @@
 
 static const struct ph_access administrator = {.is_administrator = true};
 
-enum { FIELD_BYTES_MAX = 512, AGE_MIN_MS = 24 * 3600 * 1000 };
+enum { FIELD_BYTES_MAX = 512, AGE_MIN_MS = 24 * 3600 * 1000, ANY_AGE_DAYS = 36500 };
 
 /* An INBOX is found before it is there; whoever only copies into it would leave it without a name, and nobody would find it to
  * delete it. */
@@ -425,7 +425,10 @@ static int restore_picked(struct ph_mailboxes *mailboxes, const struct ph_by *by
 {
     struct restoring restoring = {mailboxes, {.is_administrator = true, .by = by}, user, to, 0};
     ph_arena_init(&picked->arena, 0);
-    int result = ph_vault_list(mailboxes, user, pick, picked, err);
+    /* A hold keeps restored messages in the vault. Only a caller who names them gets them again. */
+    int result = picked->ids != NULL
+                     ? ph_vault_list(mailboxes, user, pick, picked, err)
+                     : ph_vault_list_for_user(mailboxes, user, ANY_AGE_DAYS, pick, picked, err);
     if (result == PH_OK) {
         result = use_picked(mailboxes, user, picked, restore_some, &restoring, err);
     }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "mailbox/acl/acl.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
@@ -17,6 +18,7 @@
 struct adopting {
     struct ph_mailboxes *mailboxes;
     struct ph_mailbox_row row;
+    bool is_restore;
     bool exists;
     bool is_empty;
     bool is_same;     /* as an import before */
@@ -91,7 +93,9 @@ static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_erro
         ph_path_cache_drop(a->mailboxes->paths, &a->row);
         ph_shares_forget(a->mailboxes); /* which have the UIDVALIDITY too */
     }
-    return result;
+    return result == PH_OK && a->is_restore && !a->exists
+               ? ph_acl_hide_from_deputies(a->mailboxes, &a->row, err)
+               : result;
 }
 
 static int adopt(struct adopting *a, struct ph_bytes user, struct ph_bytes name, bool is_dry,
@@ -135,9 +139,10 @@ int ph_mailbox_renew_uid_validity(struct ph_mailboxes *mailboxes, struct ph_mail
 }
 
 int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
-                     struct ph_bytes name, uint32_t uid_validity, uint64_t uid_next, bool is_dry,
+                     struct ph_bytes name, uint32_t uid_validity, uint64_t uid_next, unsigned flags,
                      struct ph_arena *arena, struct ph_adoption *out_adoption, struct ph_error *err)
 {
+    const bool is_dry = (flags & PH_ADOPT_DRY) != 0;
     int result = ph_rights_check_owner(access, user, err);
     struct ph_bytes canonical;
     if (result == PH_OK) {
@@ -150,6 +155,7 @@ int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *acc
     int attempts = 0;
     do {
         a = (struct adopting){.mailboxes = mailboxes,
+                              .is_restore = (flags & PH_ADOPT_RESTORE) != 0,
                               .wanted = {uid_validity, uid_next == 0 ? 0 : uid_next - 1}};
         result = adopt(&a, user, canonical, is_dry, arena, err);
     } while (result == PH_ECONFLICT && ++attempts < 3);

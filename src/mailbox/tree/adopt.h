@@ -21,10 +21,14 @@ struct ph_adoption {
     uint64_t uid_limit; /* for ph_append_origin */
 };
 
-/* UID_VALIDITY 0: the source knows no UIDs; the mailbox is only made. IS_DRY: nothing is written, and the answer is what
- * it would be. */
+enum {
+    PH_ADOPT_DRY = 1,     /* nothing is written, and the answer is what it would be */
+    PH_ADOPT_RESTORE = 2, /* the source is an earlier state of this account: see ph_acl_hide_from_deputies */
+};
+
+/* UID_VALIDITY 0: the source knows no UIDs; the mailbox is only made. */
 int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
-                     struct ph_bytes name, uint32_t uid_validity, uint64_t uid_next, bool is_dry,
+                     struct ph_bytes name, uint32_t uid_validity, uint64_t uid_next, unsigned flags,
                      struct ph_arena *arena, struct ph_adoption *out_adoption,
                      struct ph_error *err) PH_MUST_USE;
 

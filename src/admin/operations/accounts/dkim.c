@@ -2,6 +2,7 @@
 /* DKIM keys, and what else `posthouse dns` and `doctor` need to know about a domain. No output has a private key. */
 #include "account/account_state.h"
 #include "account/address.h"
+#include "admin/health/dns_watch.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/narrowing.h"
 #include "admin/operations/operations-private.h"
@@ -109,6 +110,7 @@ static int change_keys(struct ph_operation *op, key_change *change, const struct
     }
     ph_signer_end_change(op->admin->signer);
     ph_dkim_keys_fini(&keys);
+    ph_dns_watch_forget(op->admin->dns_watch, ph_arena_strdup(&op->arena, domain));
     if (result == PH_OK) { /* if this fails, the caches of other servers expire within ten seconds */
         const int announced =
             ph_account_state_announce(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_DOMAIN_CHANGED,

@@ -95,9 +95,11 @@ int ph_op_import_begin(struct ph_operation *op)
         result = check_names(op, &into);
     }
     if (result == PH_OK) {
-        result =
-            ph_mailbox_adopt(op->admin->mailboxes, &administrator, into.user, into.mailbox, into.uid_validity,
-                             (uint64_t)uid_next, into.is_dry, &op->arena, &adoption, op->err);
+        result = ph_mailbox_adopt(op->admin->mailboxes, &administrator, into.user, into.mailbox,
+                                  into.uid_validity, (uint64_t)uid_next,
+                                  (into.is_dry ? PH_ADOPT_DRY : 0U) |
+                                      (is_set(op, "restores") ? PH_ADOPT_RESTORE : 0U),
+                                  &op->arena, &adoption, op->err);
     }
     if (result == PH_OK) {
         const char separator = ph_mailboxes_separator(op->admin->mailboxes);

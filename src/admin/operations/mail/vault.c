@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Messages that users deleted, for as long as the vault keeps them. */
 #include "mailbox/message/vault.h"
+#include "account/deputies.h"
 #include "admin/operations/mail/search_match.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/time_range.h"
 #include "db/trusted_date.h"
-#include "delivery/policy/rules.h"
 #include "mailbox/separator.h"
 #include "mime/address.h"
 #include "mime/header.h"
@@ -225,11 +225,10 @@ int ph_op_deleted_restore(struct ph_operation *op)
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes user = {0};
     const int result = has_ids ? restore_by_ids(op) : restore_selected(op);
-    if (result == PH_OK && ph_rules_exist(accounts, PH_RULE_DEPUTY) && ph_op_user(op, &user) == PH_OK &&
-        ph_rules_of(accounts, PH_RULE_DEPUTY, ph_term_account(accounts, user, &op->arena), &op->arena) !=
-            NULL) {
-        ph_op_warn(op,
-                   "the user has a deputy, who can also read a mailbox that this command has created again");
+    if (result == PH_OK && ph_op_user(op, &user) == PH_OK &&
+        ph_deputies_of(accounts, user, &op->arena) != NULL) {
+        ph_op_warn(
+            op, "a mailbox that was created again is hidden from the user's deputies: see `mailbox rights`");
     }
     return result;
 }
