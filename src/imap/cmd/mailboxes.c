@@ -50,7 +50,8 @@ enum ph_step ph_imap_create(struct ph_conn *conn, struct ph_imap_session *sessio
         result = ph_mailbox_create(mailboxes_of(conn), &access, place.user, place.name, &err);
     }
     if (result == PH_OK) {
-        result = ph_imap_open(conn, session, command->mailbox.mailbox, &session->arena, &mailbox, &err);
+        result = ph_mailbox_check_created(
+            ph_imap_open(conn, session, command->mailbox.mailbox, &session->arena, &mailbox, &err), &err);
     }
     if (result != PH_OK) {
         return ph_imap_fail(conn, session, &err);

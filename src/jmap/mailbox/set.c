@@ -251,7 +251,9 @@ static enum outcome create(struct ph_jmap_call *call, const char *creation_id, c
         result = ph_jmap_subscribe(call, name, true);
     }
     if (result == PH_OK) {
-        result = ph_mailbox_open(mailboxes, &request->access, user, name, &call->arena, &mailbox, call->err);
+        result = ph_mailbox_check_created(
+            ph_mailbox_open(mailboxes, &request->access, user, name, &call->arena, &mailbox, call->err),
+            call->err);
     }
     if (result == PH_OK && wish.has_order) {
         result = ph_uses_set_order(mailboxes, &request->access, &mailbox, wish.order, call->err);

@@ -62,7 +62,14 @@ unsigned ph_link_receive(struct ph_link *link, const struct ph_datagram *datagra
         outcome |= PH_LINK_DELIVER;
         link->expected++;
     }
+    /* Go-back-N hardly advances on a path that reorders bursts, and a loss costs only one round of polling. */
+    if (link->expected <= datagram->last && link->gap_us != 0 &&
+        now_us - link->gap_us >= PH_LINK_SILENCE_US) {
+        outcome |= PH_LINK_LOST;
+        link->expected = datagram->last + 1;
+    }
     link->has_gap = link->expected <= datagram->last;
+    link->gap_us = !link->has_gap ? 0 : link->gap_us != 0 ? link->gap_us : now_us;
     link->current_us = link->has_gap ? link->current_us : now_us;
     return outcome;
 }

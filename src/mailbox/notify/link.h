@@ -4,7 +4,7 @@
  *
  * A server numbers its batches of changes from 1 and keeps the latest in a backlog that all its links share. Each datagram states
  * the `oldest` batch that can still be resent, the `last` one sent, and the one `expected` from the other side. A receiver that
- * sees a gap asks for a retransmission. If the backlog no longer has the batch, it reports a loss.
+ * sees a gap asks for a retransmission. If the backlog no longer has the batch, or the gap lasts for seconds, it reports a loss.
  *
  * A datagram is accepted once: its `counter` must exceed all earlier ones. Its `echo`, the highest counter that its sender has
  * received, must be one that was issued after this link was created. A recording is therefore useless for a new link too.
@@ -44,6 +44,7 @@ struct ph_link {
     uint64_t heard_us;   /* 0: never */
     uint64_t current_us; /* when all that the peer had sent had arrived; 0: never */
     bool owes_reply;
+    uint64_t gap_us; /* when the present gap was first seen; 0: none */
     bool has_gap;
 };
 

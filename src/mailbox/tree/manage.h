@@ -22,4 +22,14 @@ int ph_mailbox_open_made(struct ph_mailboxes *mailboxes, const struct ph_access 
 int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                       struct ph_bytes from, struct ph_bytes to, struct ph_error *err) PH_MUST_USE;
 
+/* Takes the RESULT of opening a mailbox that the caller has just created. If a concurrent deletion or rename hides it, the creation
+ * must not be reported as refused. */
+static inline int ph_mailbox_check_created(int result, struct ph_error *err)
+{
+    return result == PH_ENOTFOUND
+               ? ph_fail(err, PH_EUNKNOWN_OUTCOME,
+                         "the mailbox was created, but another command is deleting or renaming it")
+               : result;
+}
+
 #endif
