@@ -3,7 +3,7 @@
  * Domains, users and address mappings: who exists here and where mail for an address goes.
  *
  * Names are canonical inside: an address is local-part@domain; the domain lower case, U-labels for internationalized ones (IDNA 2008, so that
- * A-labels and U-labels are one); the local part of a user compares without case for ASCII and is stored lower case, NFC.
+ * A-labels and U-labels are one); the local part of a user is NFC, with lower-case ASCII. ph_address_respell ignores the case of other letters.
  * Threads: any. Blocking: the store. Recently looked-up names are cached for a short time and dropped by changes made through this object.
  */
 #ifndef PH_AUTH_ACCOUNTS_H

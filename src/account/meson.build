@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 
-unistring = cc.find_library('unistring', has_headers: ['uninorm.h', 'unistr.h']) # libidn2 stands on it; no pkg-config file
+
 
 sources = files(
   'account_state.c',

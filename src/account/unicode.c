@@ -23,21 +23,6 @@ static bool is_printable_ascii(struct ph_bytes text)
     return true;
 }
 
-struct ph_bytes ph_unicode_nfc(struct ph_bytes text, struct ph_arena *arena)
-{
-    if (ph_utf8_is_ascii(text)) {
-        return text;
-    }
-    size_t len = 0;
-    uint8_t *normal = u8_normalize(UNINORM_NFC, text.ptr, text.len, NULL, &len);
-    if (normal == NULL) {
-        ph_out_of_memory();
-    }
-    struct ph_bytes result = ph_arena_bytes(arena, ph_bytes_of(normal, len));
-    free(normal);
-    return result;
-}
-
 bool ph_unicode_has_unsafe(struct ph_bytes text)
 {
     static const struct {

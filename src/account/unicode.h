@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Text as accounts need it: normalization form C for addresses, SASLprep for names and passwords that
+ * Text as accounts need it: SASLprep for names and passwords that
  * log in (RFC 4013).
  *
  * Text of printable ASCII alone is its own form in each of them and takes no detour through a library.
@@ -11,9 +11,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-
-/* TEXT must be valid UTF-8. The result is the arena's, or TEXT itself. */
-struct ph_bytes ph_unicode_nfc(struct ph_bytes text, struct ph_arena *arena);
+#include "base/text/spelling.h"
 
 /* Whether TEXT has a character that no name may hold: controls (C0, DEL, C1), line and paragraph separators,
  * and those that turn the direction of what follows. TEXT must be valid UTF-8. */

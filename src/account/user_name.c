@@ -4,6 +4,7 @@
 #include "account/accounts-private.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
+#include "base/text/spelling.h"
 
 static bool has_domain(struct ph_bytes name)
 {
@@ -16,6 +17,32 @@ int ph_user_canonical(const struct ph_accounts *accounts, struct ph_bytes name, 
     return accounts->is_shared_with_james && !has_domain(name)
                ? ph_local_part_canonical(name, arena, out_user, err)
                : ph_address_canonical(name, arena, out_user, err);
+}
+
+int ph_address_respell(struct ph_accounts *accounts, struct ph_bytes *address, struct ph_arena *arena,
+                       struct ph_error *err)
+{
+    const struct ph_spellings spellings = ph_address_spellings(*address, arena);
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    if (spellings.count == 1 || !ph_address_split(*address, &local, &domain)) {
+        return PH_OK;
+    }
+    struct ph_error cause = {0};
+    int result = ph_accounts_check_domain(accounts, domain, &cause);
+    for (unsigned i = 0; result == PH_OK && i < spellings.count; i++) {
+        bool has_alias = false;
+        result = ph_accounts_check_user(accounts, spellings.list[i], &cause);
+        const bool is_user = result == PH_OK;
+        if (result == PH_ENOTFOUND) {
+            result = ph_accounts_has_alias(accounts, spellings.list[i], &has_alias, &cause);
+        }
+        *address = is_user || has_alias ? spellings.list[i] : spellings.usual;
+        if (is_user || has_alias) {
+            break;
+        }
+    }
+    return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
 int ph_user_of_address(struct ph_accounts *accounts, struct ph_bytes address, struct ph_bytes *out_user,

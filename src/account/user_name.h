@@ -19,6 +19,11 @@ enum { PH_LOGIN_DOMAINS_MAX = PH_ACCOUNTS_PREFETCH_MAX };
 int ph_user_canonical(const struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
                       struct ph_bytes *out_user, struct ph_error *err) PH_MUST_USE;
 
+/* Replaces the canonical *ADDRESS by the spelling under which a user, an alias or a group has it, or else by the one to store for a new
+ * name (base/text/spelling.h). An exact match comes first. Reads the store only for a local part that is not ASCII. */
+int ph_address_respell(struct ph_accounts *accounts, struct ph_bytes *address, struct ph_arena *arena,
+                       struct ph_error *err) PH_MUST_USE;
+
 /* Finds the user whose own address is ADDRESS, which is canonical and in a local domain. *OUT_USER is ADDRESS or its local
  * part. Returns PH_ENOTFOUND if there is none. */
 int ph_user_of_address(struct ph_accounts *accounts, struct ph_bytes address, struct ph_bytes *out_user,

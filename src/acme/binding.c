@@ -9,7 +9,7 @@
 
 #include "acme/acme-private.h"
 #include "base/mem.h"
-#include "base/secret_file.h"
+#include "base/text/small_file.h"
 
 enum { KEY_MAX_BYTES = 1024 };
 
@@ -24,10 +24,7 @@ static bool decode_key(char *line, struct mac_key *out_key)
     for (char *at = line; (at = strpbrk(at, "+/")) != NULL; at++) {
         *at = *at == '+' ? '-' : '_';
     }
-    struct ph_bytes text = ph_bytes_str(line);
-    const struct ph_bytes byte_order_mark = PH_BYTES("\xEF\xBB\xBF");
-    text =
-        ph_bytes_trim(ph_bytes_from(text, ph_bytes_starts(text, byte_order_mark) ? byte_order_mark.len : 0));
+    struct ph_bytes text = ph_bytes_trim(ph_bytes_str(line));
     while (text.len > 0 && text.ptr[text.len - 1] == '=') {
         text.len--;
     }

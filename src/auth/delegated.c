@@ -114,6 +114,7 @@ int ph_auth_find_account(struct ph_accounts *accounts, struct ph_bytes name, str
             ph_fail(err, result, "the user name has no domain: set auth.default_domain");
         }
     }
+    result = result == PH_OK ? ph_address_respell(accounts, &canonical, arena, err) : result;
     if (result == PH_OK) {
         result = ph_user_for_login(accounts, canonical, arena, out_user, err);
     }

@@ -303,6 +303,21 @@ static int complete_name(struct ph_login *login)
     return ph_fail(&login->error, PH_EUNAVAILABLE, "%s", err.text);
 }
 
+static int respell_name(struct ph_login *login)
+{
+    struct ph_error err = {0};
+    const struct ph_bytes given = login->user;
+    if (ph_address_respell(login->auth->options.accounts, &login->user, &login->arena, &err) != PH_OK) {
+        login->delay_ms = 0;
+        return ph_fail(&login->error, PH_EUNAVAILABLE, "%s", err.text);
+    }
+    if (ph_bytes_eq(given, login->user)) {
+        return PH_OK;
+    }
+    ph_throttle_attempt(login->auth->throttle, &login->peer, login->user, &login->attempt);
+    return ask_throttle(login);
+}
+
 /* Replaces the login name by the account of its directory entry, if it has one. */
 static int find_in_directory(struct ph_login *login)
 {
@@ -348,6 +363,7 @@ static int take_name(struct ph_login *login, struct ph_bytes name)
         return result;
     }
     result = has_domain ? PH_OK : complete_name(login);
+    result = result == PH_OK ? respell_name(login) : result;
     return result == PH_OK ? find_in_directory(login) : result;
 }
 

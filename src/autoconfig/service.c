@@ -134,6 +134,29 @@ static int post_autodiscover(struct call *call)
     return result == PH_EINVALID || result == PH_ENOTFOUND ? PH_OK : result;
 }
 
+static void put_https_origin(const struct ph_mail_settings *settings, struct ph_buf *out)
+{
+    const unsigned port = settings->implicit[PH_MAIL_HTTPS].number;
+    ph_buf_printf(out, "https://%s", settings->host);
+    if (port != 0 && port != HTTPS_PORT) {
+        ph_buf_printf(out, ":%u", port);
+    }
+}
+
+/* Version 2 of Autodiscover only says where version 1 is. The answer is the same for every address. */
+static int get_autodiscover_json(struct call *call)
+{
+    struct ph_bytes protocol = {0};
+    const int result = read_parameter(call, "Protocol", &protocol);
+    if (result != PH_OK || !ph_bytes_ieq(protocol, PH_BYTES("AutodiscoverV1"))) {
+        return ph_fail(&call->err, PH_EINVALID, "Protocol: only AutodiscoverV1 is supported");
+    }
+    ph_buf_str(&call->out, "{\"Protocol\":\"AutodiscoverV1\",\"Url\":\"");
+    put_https_origin(call->service->settings, &call->out);
+    ph_buf_str(&call->out, "/autodiscover/autodiscover.xml\"}");
+    return PH_OK;
+}
+
 static int get_apple(struct call *call)
 {
     struct ph_bytes address = {0};
@@ -167,23 +190,23 @@ static const struct route {
     const char *type;
     bool is_post;
     bool allows_plain;
+    bool is_prefix;
 } routes[] = {
-    {CHALLENGES, get_challenge, "application/octet-stream", false, true},
+    {CHALLENGES, get_challenge, "application/octet-stream", false, true, true},
     {"/mail/config-v1.1.xml", get_thunderbird, XML, false, true},
     {"/.well-known/autoconfig/mail/config-v1.1.xml", get_thunderbird, XML, false, true},
     {"/.well-known/mail-v1.xml", get_thunderbird, XML, false, true},
     {"/autodiscover/autodiscover.xml", post_autodiscover, XML, true, false},
+    {"/autodiscover/autodiscover.json", get_autodiscover_json, "application/json", false, false, true},
     {"/.well-known/mobileconfig", get_apple, PROFILE, false, false},
     {"/.well-known/mta-sts.txt", get_mta_sts, TEXT, false, false},
 };
 
 static const struct route *find_route(const struct ph_http_request *request)
 {
-    if (strncmp(request->path, CHALLENGES, strlen(CHALLENGES)) == 0) {
-        return &routes[0];
-    }
-    for (size_t i = 1; i < sizeof routes / sizeof routes[0]; i++) {
-        if (strcasecmp(request->path, routes[i].path) == 0) {
+    for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
+        if (strncasecmp(request->path, routes[i].path,
+                        strlen(routes[i].path) + (routes[i].is_prefix ? 0 : 1)) == 0) {
             return &routes[i];
         }
     }
@@ -240,10 +263,7 @@ bool ph_autoconfig_admit_plain(void *ctx, const struct ph_http_request *request,
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/.-_";
     const char *path = request->path;
     struct ph_buf url = PH_BUF(DOCUMENT_MAX_BYTES);
-    ph_buf_printf(&url, "https://%s", settings->host);
-    if (port != HTTPS_PORT) {
-        ph_buf_printf(&url, ":%u", port);
-    }
+    put_https_origin(settings, &url);
     ph_buf_str(&url, path[0] == '/' && path[strspn(path, plain)] == '\0' ? path : "/");
     ph_http_response_add(response, "Location", ph_buf_cstr(&url));
     respond(response, 302, TEXT, PH_BYTES("use HTTPS"));

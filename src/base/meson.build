@@ -31,10 +31,12 @@ sources = files(
   'quantity.c',
   'rfc3339.c',
   'scan.c',
-  'secret_file.c',
   'span.c',
   'spool.c',
   'spool_pool.c',
+  'text/idna.c',
+  'text/small_file.c',
+  'text/spelling.c',
   'thread.c',
   'utf8.c',
   'uuid.c',
@@ -42,7 +44,9 @@ sources = files(
   'window.c',
   'write_all.c',
 )
-needs = [threads, sodium, openssl]
+# libidn2 depends on it; it has no pkg-config file
+unistring = cc.find_library('unistring', has_headers: ['unicase.h', 'uninorm.h', 'unistr.h'])
+needs = [threads, sodium, openssl, idn2, unistring]
 # The JSON of log lines is read back by a parser that is not ours.
 test_below += jansson
 unit_tests = files(
@@ -76,6 +80,7 @@ unit_tests = files(
   'span_test.c',
   'spool_pool_test.c',
   'spool_test.c',
+  'text/text_test.c',
   'thread_test.c',
   'utf8_test.c',
   'uuid_test.c',

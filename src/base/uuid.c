@@ -17,6 +17,30 @@ void ph_uuid_gen_init(struct ph_uuid_gen *gen, const struct ph_clock *clock, con
     gen->tail[2] |= 0x01U;
 }
 
+enum { NODE_IN_TAIL = 2, NODE_IN_ID = 10, MULTICAST = 0x01, LOCAL = 0x02 };
+
+static uint8_t with_mark(uint8_t node, bool is_marked)
+{
+    return (uint8_t)(is_marked ? (node & ~MULTICAST) | LOCAL : node | MULTICAST);
+}
+
+void ph_uuid_gen_mark(struct ph_uuid_gen *gen)
+{
+    gen->tail[NODE_IN_TAIL] = with_mark(gen->tail[NODE_IN_TAIL], true);
+}
+
+bool ph_uuid_is_marked(const struct ph_uuid *id)
+{
+    return (id->b[NODE_IN_ID] & (MULTICAST | LOCAL)) == LOCAL;
+}
+
+struct ph_uuid ph_uuid_gen_like(struct ph_uuid_gen *gen, const struct ph_uuid *original)
+{
+    struct ph_uuid id = ph_uuid_gen_next(gen);
+    id.b[NODE_IN_ID] = with_mark(id.b[NODE_IN_ID], ph_uuid_is_marked(original));
+    return id;
+}
+
 void ph_uuid_gen_fini(struct ph_uuid_gen *gen)
 {
     pthread_mutex_destroy(&gen->lock);

@@ -72,6 +72,8 @@ static const struct ph_encrypted_statement statements[PH_STMT_COUNT] = {
     [PH_STMT_MESSAGE_ID_NAMED_PREVIEW] = {SUMMARY(9), {P(1), C(2)}},
     [PH_STMT_METADATA_FILL_TRUTH] = {{{&envelope, 9}, {&structure, 10}}, {P(2), P(1)}},
     [PH_STMT_METADATA_FILL_PROJECTION] = {{{&envelope, 9}, {&structure, 10}}, {P(2), P(1)}},
+    [PH_STMT_METADATA_PREVIEW_TRUTH] = {{{&preview, 4}}, {P(2), P(1)}},
+    [PH_STMT_METADATA_PREVIEW_PROJECTION] = {{{&preview, 4}}, {P(2), P(1)}},
     [PH_STMT_OLD_KEYS_SWITCH] = {SUMMARY(18), {P(2), P(1)}},
     [PH_STMT_OLD_KEYS_LISTED] = {SUMMARY(18), {P(2), P(1)}},
 

@@ -5,6 +5,7 @@
  */
 #include "delivery/resume.h"
 
+#include "base/text/spelling.h"
 #include "delivery/delivery-private.h"
 #include "delivery/expand/queued_names.h"
 
@@ -109,7 +110,7 @@ static bool has_route(struct ph_delivery *delivery, const char *address)
         ph_recipient_expand(options->accounts, options->subaddress_separator, ph_bytes_str(address),
                             &delivery->lookup, &targets, NULL) == PH_OK &&
         targets.count == 0 && targets.outside_count == 1 && targets.outside->is_routed &&
-        ph_bytes_ieq(targets.outside->address, ph_bytes_str(address));
+        ph_address_eq(targets.outside->address, ph_bytes_str(address));
     ph_arena_reset(&delivery->lookup);
     return is_routed;
 }

@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/trace.h"
 
+#include "base/text/idna.h"
 #include "base/utf8.h"
 #include "mime/date.h"
 
 void ph_trace_put_return_path(struct ph_buf *out, struct ph_bytes sender)
 {
     ph_buf_str(out, "Return-Path: <");
-    ph_buf_bytes(out, sender);
+    ph_idna_put_address(out, sender);
     ph_buf_str(out, ">\r\n");
 }
 
 void ph_trace_put_delivered_to(struct ph_buf *out, struct ph_bytes user)
 {
     ph_buf_str(out, "Delivered-To: ");
-    ph_buf_bytes(out, user);
+    ph_idna_put_address(out, user);
     ph_buf_str(out, "\r\n");
 }
 

@@ -19,8 +19,8 @@
 #include "base/array.h"
 #include "base/jobs.h"
 #include "base/mem.h"
-#include "base/path_error.h"
 #include "base/problems.h"
+#include "base/text/small_file.h"
 #include "base/thread.h"
 #include "net/pool.h"
 
@@ -409,21 +409,8 @@ bool ph_ldap_server_status(struct ph_ldap_client *client, unsigned index,
 
 static int read_password(struct ph_ldap_client *client, struct ph_error *err)
 {
-    const char *path = client->options.bind_password_file;
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const ssize_t len = fd < 0 ? -1 : read(fd, client->password, PASSWORD_MAX);
-    const int errnum = errno;
-    if (fd >= 0) {
-        close(fd);
-    }
-    if (len < 0) {
-        return ph_fail_path(err, PH_EINVALID, errnum, PH_PATH_READ, path, "ldap.bind_password_file: %.160s",
-                            path);
-    }
-    client->password[strcspn(client->password, "\r\n")] = '\0';
-    return client->password[0] != '\0'
-               ? PH_OK
-               : ph_fail(err, PH_EINVALID, "ldap.bind_password_file: %.160s: the first line is empty", path);
+    return ph_secret_file_read("ldap.bind_password_file", client->options.bind_password_file,
+                               client->password, sizeof client->password, err);
 }
 
 int ph_ldap_client_new(const struct ph_ldap_options *options, struct ph_ldap_client **out_client,

@@ -1,28 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailauth/record.h"
-
-#include <idn2.h>
+#include "base/text/idna.h"
 
 int ph_dkim_ascii_domain(struct ph_bytes domain, struct ph_arena *arena, const char **out_ascii,
                          struct ph_error *err)
 {
-    const char *text = ph_arena_strdup(arena, domain);
-    size_t ascii_len = 0;
-    while (ascii_len < domain.len && domain.ptr[ascii_len] < 0x80) {
-        ascii_len++;
-    }
-    if (ascii_len == domain.len) {
-        *out_ascii = text;
-        return PH_OK;
-    }
-    uint8_t *ascii = NULL;
-    const int status = idn2_lookup_u8((const uint8_t *)text, &ascii, IDN2_NFC_INPUT | IDN2_NONTRANSITIONAL);
-    if (status != IDN2_OK) {
-        return ph_fail(err, PH_EINVALID, "domain: %s", idn2_strerror(status));
-    }
-    *out_ascii = ph_arena_strdup(arena, ph_bytes_str((const char *)ascii));
-    idn2_free(ascii);
-    return PH_OK;
+    const int result = ph_idna_to_ascii(domain, arena, &domain, err);
+    *out_ascii = ph_arena_strdup(arena, domain);
+    return result;
 }
 
 void ph_dkim_record(enum ph_dkim_algorithm algorithm, struct ph_bytes public_key, struct ph_buf *out)

@@ -12,6 +12,7 @@
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/name_locks.h"
 #include "mailbox/tree/notes.h"
+#include "mailbox/tree/spelling.h"
 #include "mailbox/tree/uses.h"
 
 int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
@@ -19,7 +20,7 @@ int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *acce
                     struct ph_error *err)
 {
     struct ph_bytes canonical;
-    int result = ph_mailbox_name_canonical(name, arena, &canonical, err);
+    int result = ph_mailbox_name_resolve(mailboxes, user, name, arena, &canonical, err);
     if (result != PH_OK) {
         return result;
     }
@@ -43,7 +44,8 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
     struct ph_bytes canonical = {NULL, 0};
     struct ph_uuid parent;
     bool has_parent = false;
-    int result = ph_mailbox_name_canonical(name, &arena, &canonical, err);
+    int result = is_new ? ph_mailbox_name_resolve(mailboxes, user, name, &arena, &canonical, err)
+                        : ph_mailbox_name_canonical(name, &arena, &canonical, err);
     result = result == PH_OK && is_new ? ph_mailbox_name_check_new(canonical, err) : result;
     if (result == PH_OK) {
         result = ph_mailbox_check_parent(mailboxes, access, user, canonical, &parent, &has_parent, err);

@@ -168,6 +168,7 @@ sources = files(
   'tree/overview.c',
   'tree/path_cache.c',
   'tree/retired_ids.c',
+  'tree/spelling.c',
   'tree/subscriptions.c',
   'tree/james_names.c',
   'tree/uid_validity.c',

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/text/spelling.h"
 #include "mailbox/name.h"
 #include "migrate/message_sink.h"
 
@@ -53,8 +54,9 @@ char *ph_folder_key(const char *parent, struct ph_bytes wanted)
     }
     /* An invalid name stays as it is. The store refuses it later, and the import reports that. */
     struct ph_bytes canonical;
-    char *key =
-        ph_bytes_dup(ph_mailbox_name_canonical(name, &arena, &canonical, NULL) == PH_OK ? canonical : name);
+    char *key = ph_bytes_dup(ph_mailbox_name_canonical(name, &arena, &canonical, NULL) == PH_OK
+                                 ? ph_unicode_nfc(canonical, &arena)
+                                 : name);
     ph_arena_fini(&arena);
     return key;
 }

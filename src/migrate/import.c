@@ -341,8 +341,12 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
         report_suffix(import, name);
     }
     import->counts = (struct ph_import_counts){0};
-    import->folder = (struct ph_import_folder){ph_bytes_str(name->mailbox), folder->uid_validity,
-                                               folder->uid_next, folder->origin, NULL};
+    import->folder = (struct ph_import_folder){ph_bytes_str(name->mailbox),
+                                               folder->uid_validity,
+                                               folder->uid_next,
+                                               folder->origin,
+                                               NULL,
+                                               import->options->mailbox == NULL ? folder->use : PH_BYTES("")};
     import->candidates.all.count = 0;
     import->keys_before = import->keys.size;
     if (folder->uid_next > UID_NEXT_MAX) {

@@ -34,7 +34,8 @@ struct ph_import_folder {
     uint64_t uid_next;
     int64_t origin; /* source.h */
     struct ph_import_candidates
-        *candidates; /* may be NULL; put sends the offered ones, and marks the matches */
+        *candidates;     /* may be NULL; put sends the offered ones, and marks the matches */
+    struct ph_bytes use; /* source.h */
 };
 
 /* Who has the store. All return an error class with which the import ends. */

@@ -393,7 +393,7 @@ static void describe(struct ph_mbox_file *mbox, struct ph_source_message *out)
     };
     out->internal_date_ms =
         message->has_date ? message->date_ms
-                          : ph_source_sent_date(out->content, (int64_t)mbox->info.st_mtim.tv_sec * 1000);
+                          : ph_source_header_date(out->content, (int64_t)mbox->info.st_mtim.tv_sec * 1000);
     ph_source_report_mbox_message(mbox->source, mbox->where, message);
 }
 

@@ -8,7 +8,7 @@
 #define PH_TASK_MESSAGE_SINK_H
 
 #include "base/spool.h"
-#include "delivery/newline.h"
+#include "mime/newline.h"
 
 enum { PH_DIGEST_BYTES = 32 };
 

@@ -186,7 +186,7 @@ int ph_saved_message_read(struct ph_source *source, const struct ph_saved_messag
     if (out_message->internal_date_ms == 0) {
         /* The time of the file is only that of the export. */
         out_message->internal_date_ms =
-            ph_source_sent_date(out_message->content, (int64_t)info.st_mtim.tv_sec * 1000);
+            ph_source_header_date(out_message->content, (int64_t)info.st_mtim.tv_sec * 1000);
     }
     return PH_OK;
 }

@@ -49,6 +49,6 @@ struct ph_mbox_message;
 void ph_source_report_mbox_message(const struct ph_source *source, const char *where,
                                    const struct ph_mbox_message *message);
 /* Returns the time in the Date field of the message CONTENT, or FALLBACK_MS. */
-int64_t ph_source_sent_date(struct ph_spool *content, int64_t fallback_ms);
+int64_t ph_source_header_date(struct ph_spool *content, int64_t fallback_ms);
 
 #endif

@@ -57,22 +57,10 @@ void ph_source_report_mbox_message(const struct ph_source *source, const char *w
     }
 }
 
-int64_t ph_source_sent_date(struct ph_spool *content, int64_t fallback_ms)
+int64_t ph_source_header_date(struct ph_spool *content, int64_t fallback_ms)
 {
-    int64_t date_ms = fallback_ms;
-    size_t len = content->size < HEADER_LOOK_BYTES ? (size_t)content->size : HEADER_LOOK_BYTES;
-    uint8_t *start = ph_alloc(HEADER_LOOK_BYTES);
-    if (len > 0 && ph_spool_read(content, 0, start, len, NULL) == PH_OK) {
-        struct ph_bytes rest = {start, len};
-        struct ph_header_field field;
-        while (ph_header_next(&rest, &field)) {
-            if (ph_header_is(&field, PH_BYTES("Date")) && ph_mail_date_parse(field.value, &date_ms)) {
-                break;
-            }
-        }
-    }
-    free(start);
-    return date_ms;
+    int64_t date_ms = 0;
+    return ph_message_date(content, PH_DATE_RECEIVED_OR_SENT, &date_ms) ? date_ms : fallback_ms;
 }
 
 struct ph_folder_names *ph_source_folder_names(struct ph_source *source)

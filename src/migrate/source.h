@@ -46,6 +46,7 @@ struct ph_source_folder {
     /* Names the folder among those of all sources (ph_import_origin); 0: it cannot say what is gone. Where the upper half alone is as
      * before, it is the same folder, and all in it has new names. */
     int64_t origin;
+    struct ph_bytes use;    /* its special-use attribute, such as "Sent"; may be empty */
     bool ignores_deletions; /* it has an origin, but a missing message is no reason to delete one here */
 };
 

@@ -94,6 +94,7 @@ static int next_folder(struct ph_source *source, struct ph_source_folder *out_fo
                 .uid_next = account->listing.uid_next,
                 .messages = messages,
                 .origin = ph_imap_source_origin(account, folder->wire),
+                .use = folder->use,
             };
             return 1;
         }

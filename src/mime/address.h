@@ -38,6 +38,14 @@ static inline struct ph_mime_address_reader ph_mime_addresses(struct ph_bytes va
     return (struct ph_mime_address_reader){value, false};
 }
 
+static inline bool ph_mime_is_address_field(struct ph_bytes name)
+{
+    return ph_bytes_has_word(
+        PH_BYTES("From To Cc Bcc Sender Reply-To Resent-From Resent-Sender Resent-To Resent-Cc Resent-Bcc "
+                 "Mail-Followup-To Mail-Reply-To Disposition-Notification-To"),
+        name);
+}
+
 /* The next of the list; false at the end. Every group that begins ends. Linear in the value's length. */
 bool ph_mime_address_next(struct ph_mime_address_reader *reader, struct ph_arena *arena,
                           struct ph_mime_address *out_address);

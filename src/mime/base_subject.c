@@ -5,6 +5,7 @@
  */
 #include "mime/base_subject.h"
 
+#include "base/utf8.h"
 #include "mime/encoded_word.h"
 
 static struct ph_bytes skip_blanks(struct ph_bytes text)
@@ -119,4 +120,48 @@ bool ph_base_subject(struct ph_bytes subject, struct ph_buf *out)
     }
     out->len = from + text.len;
     return is_reply;
+}
+
+/* ---- Prefixes in other languages ---- */
+
+enum { PREFIX_BYTES_MAX = 48 };
+
+/* Removes a counter as in "Re[2]", "Re(2)" or "Re^2". */
+static struct ph_bytes without_counter(struct ph_bytes word)
+{
+    while (word.len > 0 && word.ptr[word.len - 1] != '\0' &&
+           strchr("0123456789[]()^* ", word.ptr[word.len - 1]) != NULL) {
+        word.len--;
+    }
+    return word;
+}
+
+/* Any one or two words that are not ASCII count. That removes too much from some subjects, but equally from their replies. */
+static bool is_prefix(struct ph_bytes word, bool knows_all_languages)
+{
+    const struct ph_bytes first_known = PH_BYTES("re fwd fw aw antw wg sv vs vl tr rif r i res enc odp");
+    const struct ph_bytes known =
+        PH_BYTES("atb ats bls doorst fs ilt odg pd rv vast vb yml ynt antwort svar vastaus resp");
+    if (!knows_all_languages) {
+        return word.len > 0 && ph_bytes_has_word(first_known, word);
+    }
+    word = without_counter(word);
+    const struct ph_bytes second = ph_bytes_from(word, ph_bytes_find(word, ' ') + 1);
+    return word.len > 0 && (ph_bytes_has_word(first_known, word) || ph_bytes_has_word(known, word) ||
+                            (!ph_utf8_is_ascii(word) && ph_bytes_find(second, ' ') == second.len));
+}
+
+struct ph_bytes ph_thread_topic(struct ph_bytes folded, bool knows_all_languages)
+{
+    for (;;) {
+        const bool is_tag =
+            knows_all_languages && ph_bytes_starts(folded, PH_BYTES("[")); /* of a mailing list */
+        const struct ph_bytes start = is_tag ? folded : ph_bytes_first(folded, PREFIX_BYTES_MAX);
+        const size_t end = ph_bytes_find(start, is_tag ? ']' : ':');
+        if (end == start.len ||
+            (is_tag ? end + 1 == start.len : !is_prefix(ph_bytes_first(start, end), knows_all_languages))) {
+            return folded;
+        }
+        folded = ph_bytes_trim(ph_bytes_from(folded, end + 1));
+    }
 }

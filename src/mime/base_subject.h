@@ -10,5 +10,9 @@
 /* Appends the base of SUBJECT, the raw value of the field, as UTF-8; what comes out may be empty. True where the subject
  * is that of a reply or a forwarded message (RFC 5256 section 5). */
 bool ph_base_subject(struct ph_bytes subject, struct ph_buf *out);
+/* Returns the folded base subject FOLDED without what programs in other languages write for "Re:" and "Fwd:". RFC 5256 knows only
+ * those two, and IMAP's THREAD keeps to it. Thread ids depend on the result, so it must never change. Without KNOWS_ALL_LANGUAGES it
+ * is that of 0.2.0, which knew 16 prefixes. */
+struct ph_bytes ph_thread_topic(struct ph_bytes folded, bool knows_all_languages);
 
 #endif

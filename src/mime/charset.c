@@ -188,14 +188,27 @@ static void put_code(struct ph_buf *out, uint32_t code)
     }
 }
 
-static void put_windows_1252(struct ph_buf *out, uint8_t octet)
+uint32_t ph_windows_1252_code(uint8_t octet)
 {
     static const uint16_t from_80[32] = {
         0x20AC,      REPLACEMENT, 0x201A, 0x0192, 0x201E, 0x2026,      0x2020, 0x2021,
         0x02C6,      0x2030,      0x0160, 0x2039, 0x0152, REPLACEMENT, 0x017D, REPLACEMENT,
         REPLACEMENT, 0x2018,      0x2019, 0x201C, 0x201D, 0x2022,      0x2013, 0x2014,
         0x02DC,      0x2122,      0x0161, 0x203A, 0x0153, REPLACEMENT, 0x017E, 0x0178};
-    put_code(out, octet >= 0x80 && octet < 0xA0 ? from_80[octet - 0x80] : octet);
+    return octet >= 0x80 && octet < 0xA0 ? from_80[octet - 0x80] : octet;
+}
+
+static void put_replacement(struct ph_charset *charset, struct ph_buf *out)
+{
+    charset->has_faults = true;
+    put_code(out, REPLACEMENT);
+}
+
+static void put_windows_1252(struct ph_charset *charset, struct ph_buf *out, uint8_t octet)
+{
+    const uint32_t code = ph_windows_1252_code(octet);
+    charset->has_faults |= code == REPLACEMENT;
+    put_code(out, code);
 }
 
 /* How long the character is that begins with OCTET, as far as that tells. */
@@ -205,17 +218,17 @@ static size_t utf8_len(uint8_t octet)
 }
 
 /* An octet that begins no character. */
-static void put_bad(const struct ph_charset *charset, struct ph_buf *out, uint8_t octet)
+static void put_bad(struct ph_charset *charset, struct ph_buf *out, uint8_t octet)
 {
     if (charset->is_guess) {
-        put_windows_1252(out, octet);
+        put_windows_1252(charset, out, octet);
     } else {
-        put_code(out, REPLACEMENT);
+        put_replacement(charset, out);
     }
 }
 
 /* All that is whole; what may be the beginning of a character, less than four octets, is left. */
-static struct ph_bytes convert_utf8(const struct ph_charset *charset, struct ph_bytes in, struct ph_buf *out)
+static struct ph_bytes convert_utf8(struct ph_charset *charset, struct ph_bytes in, struct ph_buf *out)
 {
     while (in.len > 0) {
         size_t len = ph_utf8_ascii_len(in);
@@ -262,7 +275,7 @@ static void put_windows_jis(struct ph_charset *charset, unsigned row, unsigned c
         charset->windows = iconv_open("UTF-8", "CP932");
     }
     if (charset->windows == (iconv_t)-1 || iconv(charset->windows, &from, &left, &to, &room) == (size_t)-1) {
-        put_code(out, REPLACEMENT);
+        put_replacement(charset, out);
     } else {
         ph_buf_append(out, converted, sizeof converted - room);
     }
@@ -286,7 +299,7 @@ static size_t put_rejected(struct ph_charset *charset, struct ph_bytes in, struc
         return 1;
     }
     if (charset->family == PH_CHARSET_OTHER || !is_between(in.ptr[0], first, last)) {
-        put_code(out, REPLACEMENT);
+        put_replacement(charset, out);
         return charset->unit_bytes;
     }
     const size_t wanted = charset->family == PH_CHARSET_EUC_JP && in.ptr[0] == EUC_THREE_BYTES ? 3 : 2;
@@ -301,7 +314,7 @@ static size_t put_rejected(struct ph_charset *charset, struct ph_bytes in, struc
     if (charset->family != PH_CHARSET_DOUBLE_BYTE && len == 2 && in.ptr[0] >= base && in.ptr[1] >= base) {
         put_windows_jis(charset, in.ptr[0] - base, in.ptr[1] - base, out);
     } else {
-        put_code(out, REPLACEMENT);
+        put_replacement(charset, out);
     }
     return len;
 }
@@ -325,7 +338,7 @@ static struct ph_bytes convert_iconv(struct ph_charset *charset, struct ph_bytes
         }
         if (failure != 0 && !is_full) {
             if (in.len == 0) { /* some converters consume what they reject */
-                put_code(out, REPLACEMENT);
+                put_replacement(charset, out);
                 break;
             }
             size_t len = put_rejected(charset, in, out);
@@ -350,7 +363,7 @@ static struct ph_bytes convert_whole(struct ph_charset *charset, struct ph_bytes
         ph_buf_bytes(out, ph_bytes_first(ph_bytes_from(in, at), len));
         at += len;
         if (at < in.len) {
-            put_windows_1252(out, in.ptr[at]);
+            put_windows_1252(charset, out, in.ptr[at]);
         }
     }
     return ph_bytes_from(in, in.len);
@@ -383,7 +396,7 @@ void ph_charset_finish(struct ph_charset *charset, struct ph_buf *out)
         if (charset->kind == PH_CHARSET_UTF8) {
             put_bad(charset, out, charset->tail[i]);
         } else if (i == 0) {
-            put_code(out, REPLACEMENT);
+            put_replacement(charset, out);
         }
     }
     charset->tail_len = 0;

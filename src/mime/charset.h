@@ -32,6 +32,7 @@ struct ph_charset {
     unsigned tail_len;
     unsigned unit_bytes; /* iconv: what is passed over where it cannot go on */
     bool is_guess;       /* octets that are no UTF-8 are windows-1252 */
+    bool has_faults;     /* something could not be converted */
 };
 
 /* NAME in any case, may be empty. Always opens; false where the charset is unknown and is guessed. */
@@ -45,6 +46,9 @@ void ph_charset_close(struct ph_charset *charset);
 /* Has every charset's converter in memory from now on, until the process ends. For a process that is to give up the right to
  * load code: what is not there then is an unknown charset, or its end. */
 void ph_charset_keep_all(void);
+
+/* Returns U+FFFD for the five bytes that have no character. */
+uint32_t ph_windows_1252_code(uint8_t octet);
 
 /* For SEARCH CHARSET. */
 bool ph_charset_is_known(struct ph_bytes name);

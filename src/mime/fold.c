@@ -176,50 +176,6 @@ void ph_fold(struct ph_bytes text, struct ph_buf *out)
     }
 }
 
-/* ---- In pieces ---- */
-
-/* The octets at the end of TEXT that may be the beginning of a character. */
-static size_t cut_len(struct ph_bytes text)
-{
-    for (size_t len = 1; len < CHARACTER_MAX && len <= text.len; len++) {
-        uint8_t c = text.ptr[text.len - len];
-        if (c >= 0xC0) {
-            size_t whole = c >= 0xF0 ? 4 : c >= 0xE0 ? 3 : 2;
-            return len < whole ? len : 0;
-        }
-        if (c < 0x80) {
-            break;
-        }
-    }
-    return 0;
-}
-
-void ph_folding_end(struct ph_folding *folding, struct ph_buf *out)
-{
-    ph_fold(ph_bytes_of(folding->tail, folding->tail_len), out);
-    folding->tail_len = 0;
-}
-
-void ph_folding_feed(struct ph_folding *folding, struct ph_bytes text, struct ph_buf *out)
-{
-    while (text.len > 0 && folding->tail_len > 0) {
-        bool continues = (text.ptr[0] & 0xC0) == 0x80;
-        if (continues) {
-            folding->tail[folding->tail_len++] = text.ptr[0];
-            text = ph_bytes_from(text, 1);
-        }
-        if (!continues || cut_len(ph_bytes_of(folding->tail, folding->tail_len)) == 0) {
-            ph_folding_end(folding, out);
-        }
-    }
-    if (text.len > 0) {
-        size_t cut = cut_len(text);
-        ph_fold(ph_bytes_first(text, text.len - cut), out);
-        memcpy(folding->tail, text.ptr + text.len - cut, cut);
-        folding->tail_len = (unsigned)cut;
-    }
-}
-
 /* ---- Search ---- */
 
 void ph_fold_search_init(struct ph_fold_search *search, struct ph_bytes folded_needle)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Text compared without regard to case, as SEARCH and SORT want it: Unicode case folding and compatibility decomposition, close to
+ * Text compared without regard to case, as SORT and threads want it: Unicode case folding and compatibility decomposition, close to
  * the collation i;unicode-casemap (RFC 5051). Two texts are equal, and one is in the other, where their folded octets are.
  */
 #ifndef PH_MIME_FOLD_H
@@ -12,18 +12,7 @@
  * may lengthen a text up to 18 times, in hostile cases. */
 void ph_fold(struct ph_bytes text, struct ph_buf *out);
 
-/* Folds a text that comes in pieces, each cut anywhere. Zeroed is ready. */
-struct ph_folding {
-    uint8_t tail[4]; /* of a character that is not whole yet */
-    unsigned tail_len;
-};
-
-/* Appends the characters that are whole, folded, to OUT. */
-void ph_folding_feed(struct ph_folding *folding, struct ph_bytes text, struct ph_buf *out);
-/* The text ends: a character that is cut off is U+FFFD. Ready for the next. */
-void ph_folding_end(struct ph_folding *folding, struct ph_buf *out);
-
-/* Looks for one needle in text that comes in pieces, each cut anywhere. Both are folded. */
+/* Looks for one needle in text that comes in pieces, each cut anywhere. Both are in one form, usually that of mime/search_form.h. */
 struct ph_fold_search {
     struct ph_bytes needle; /* borrowed */
     struct ph_buf passed;   /* what may be the needle's beginning */

@@ -47,18 +47,12 @@ static bool finds(const char *needle, const char *text, size_t piece_bytes)
     struct ph_buf folded = PH_BUF(65536);
     struct ph_buf piece = PH_BUF(1 << 20);
     struct ph_fold_search search;
-    struct ph_folding folding = {0};
     ph_fold(ph_bytes_str(needle), &folded);
+    ph_fold(ph_bytes_str(text), &piece);
     ph_fold_search_init(&search, ph_buf_view(&folded));
-    struct ph_bytes rest = ph_bytes_str(text);
-    for (; rest.len > 0; rest = ph_bytes_from(rest, piece_bytes)) {
-        ph_buf_clear(&piece);
-        ph_folding_feed(&folding, ph_bytes_first(rest, piece_bytes), &piece);
-        ph_fold_search_feed(&search, ph_buf_view(&piece));
+    for (struct ph_bytes rest = ph_buf_view(&piece); rest.len > 0; rest = ph_bytes_from(rest, piece_bytes)) {
+        ph_fold_search_feed(&search, ph_bytes_first(rest, piece_bytes));
     }
-    ph_buf_clear(&piece);
-    ph_folding_end(&folding, &piece);
-    ph_fold_search_feed(&search, ph_buf_view(&piece));
     ph_buf_fini(&piece);
     bool is_found = search.is_found;
     ph_fold_search_fini(&search);

@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/text/small_file.h"
 #include "base/utf8.h"
 #include "mime/base_subject.h"
 #include "mime/charset.h"
@@ -12,7 +13,9 @@
 #include "mime/encoded_word.h"
 #include "mime/fold.h"
 #include "mime/html_text.h"
+#include "mime/opening.h"
 #include "mime/preview.h"
+#include "mime/search_form.h"
 #include "mime/transfer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -102,7 +105,7 @@ static void strip(struct ph_bytes text, const char *name, size_t piece, struct p
         ph_html_text_feed(&html, ph_bytes_first(ph_bytes_from(text, at), piece), out);
     }
     ph_html_text_finish(&html, out);
-    check(out->len <= text.len);
+    check(out->len <= 3 * text.len);
 }
 
 static void check_preview(struct ph_bytes text, bool is_html)
@@ -110,10 +113,37 @@ static void check_preview(struct ph_bytes text, bool is_html)
     struct ph_part part = {.type = PH_BYTES("text"), .octets = text.len};
     struct ph_buf out = PH_BUF(PH_PREVIEW_OCTETS);
     part.subtype = is_html ? PH_BYTES("html") : PH_BYTES("plain");
-    check(ph_preview_part(&part) == &part);
-    ph_preview_put(&part, text, &out);
+    check(ph_preview_make(&part, ph_body_source_of(&text), &out, NULL) == PH_OK);
     check(!out.has_overflowed);
     check_clean(ph_buf_view(&out));
+    ph_buf_fini(&out);
+}
+
+static void unflow(struct ph_bytes text, const char *name, size_t piece, struct ph_buf *out)
+{
+    struct ph_flowed flowed = {.deletes_space = name[0] != '\0'};
+    for (size_t at = 0; at < text.len; at += piece) {
+        ph_flowed_feed(&flowed, ph_bytes_first(ph_bytes_from(text, at), piece), out);
+    }
+    ph_flowed_finish(&flowed, out);
+}
+
+static void check_forms(struct ph_bytes text)
+{
+    struct ph_buf scratch = PH_BUF(OUT_MAX);
+    struct ph_buf out = PH_BUF(OUT_MAX);
+    ph_search_form(text, &out);
+    check_clean(ph_buf_view(&out));
+    ph_search_form_field(text, &scratch, &out);
+    check(ph_utf8_is_valid(ph_buf_view(&out)));
+    check(ph_thread_topic(text, true).len <= text.len);
+    ph_buf_clear(&out);
+    ph_message_open_bytes(text, &out);
+    ph_buf_clear(&out);
+    ph_buf_bytes(&out, text);
+    ph_text_normalize(&out, PH_TEXT_LINES);
+    check(ph_bytes_find(ph_buf_view(&out), '\r') == out.len);
+    ph_buf_fini(&scratch);
     ph_buf_fini(&out);
 }
 
@@ -141,7 +171,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 2) {
         return 0;
     }
-    unsigned choice = data[0] % 18U;
+    unsigned choice = data[0] % 20U;
     size_t piece = data[1] % 16U + 1U;
     struct ph_bytes text = {data + 2, size - 2};
     if (choice < 2) {
@@ -154,6 +184,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_params(text);
     } else if (choice == 16) {
         check_pieces(text, strip, "", piece, false);
+    } else if (choice == 18) {
+        check_pieces(text, unflow, data[1] < 128 ? "" : "delsp", piece, false);
+    } else if (choice == 19) {
+        check_forms(text);
     } else {
         check_preview(text, data[1] % 2 == 0);
     }

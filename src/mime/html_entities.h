@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A record is a name without '&' and ';', a NUL, its text in UTF-8, and a NUL. */
+/* A record is a name without '&' but with its ';' if it needs one, a NUL, its text in UTF-8, and a NUL. */
 extern const uint8_t ph_html_entity_records[];
 /* The start of each record, in the byte order of the names. */
 extern const uint16_t ph_html_entity_offsets[];

@@ -1,30 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The text of HTML, plainly: without tags, comments, scripts and styles; with entities decoded; a line end where a block begins or ends.
- * No parser of HTML, only what previews and searches need. In pieces of any size; UTF-8 in, UTF-8 out, never longer.
+ * The text that a browser shows for HTML. It follows the tokenizer of the WHATWG standard (section 13.2.5) with scripting off, and builds
+ * no tree, so its memory is constant. Styles are not applied: text that CSS hides is kept.
+ *
+ * White space collapses to one space, or to one LF where a block begins or ends, and there is none at either end. The input is UTF-8 in
+ * pieces of any size. The output is UTF-8, and at most three times as long.
  */
 #ifndef PH_MIME_HTML_TEXT_H
 #define PH_MIME_HTML_TEXT_H
 
-#include "base/buf.h"
+#include "mime/html_reference.h"
 
-enum { PH_HTML_NAME_MAX = 32 };
+enum { PH_HTML_NAME_MAX = 15 };
+
+struct ph_html_element;
 
 /* Zeroed is ready. */
 struct ph_html_text {
-    enum {
-        PH_HTML_TEXT,
-        PH_HTML_OPEN, /* behind '<' */
-        PH_HTML_NAME, /* of a tag */
-        PH_HTML_TAG,
-        PH_HTML_COMMENT,
-        PH_HTML_RAW, /* of a script or style */
-        PH_HTML_ENTITY,
-    } state;
-    uint8_t quote;               /* of an attribute's value; 0: outside */
-    unsigned len;                /* of name */
-    char name[PH_HTML_NAME_MAX]; /* of the tag or the entity, in lower case where it is a tag's */
-    unsigned matched;            /* RAW: of what ends it; COMMENT: dashes */
+    struct ph_buf *links; /* NULL, or receives the target of each link, followed by LF */
+
+    unsigned state;
+    char name[PH_HTML_NAME_MAX + 1]; /* of a tag or an attribute, or the bytes of what may be markup */
+    unsigned len;
+    const struct ph_html_element *element; /* of the current tag; NULL if it is inline */
+    bool is_end_tag;
+    bool is_self_closing;
+    bool is_link; /* the current attribute */
+    uint8_t quote;
+    unsigned dashes;
+    const struct ph_html_element *raw; /* whose content has no markup */
+    unsigned script_escapes;
+    unsigned foreign_depth; /* of svg and math */
+    bool is_hidden;
+    bool has_reference;
+    struct ph_html_reference reference;
+    bool has_text;
+    uint8_t gap; /* to write before the next text; 0: none */
 };
 
 void ph_html_text_feed(struct ph_html_text *html, struct ph_bytes in, struct ph_buf *out);

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mime/mail_date.h"
 
+#include <stdlib.h>
+
 #include "base/buf.h"
 #include "base/date_split.h"
+#include "base/mem.h"
+#include "mime/header.h"
 
 static const char MONTHS[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
 static const char DAYS[] = "SunMonTueWedThuFriSat";
@@ -144,4 +148,28 @@ void ph_mail_date_put_asctime(struct ph_buf *out, int64_t unix_ms)
     ph_buf_printf(out, "%.3s %.3s %2d %02d:%02d:%02d %04d", DAYS + 3 * parts.tm_wday,
                   MONTHS + 3 * parts.tm_mon, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
                   parts.tm_year + 1900);
+}
+
+bool ph_message_date(struct ph_spool *content, enum ph_message_date kind, int64_t *out_unix_ms)
+{
+    enum { HEADER_BYTES = 64 * 1024 };
+    const size_t len = content->size < HEADER_BYTES ? (size_t)content->size : HEADER_BYTES;
+    uint8_t *start = ph_alloc(len + 1);
+    struct ph_bytes rest = {start, len > 0 && ph_spool_read(content, 0, start, len, NULL) == PH_OK ? len : 0};
+    struct ph_header_field field;
+    bool is_received = false;
+    bool is_sent = false;
+    while (!is_received && ph_header_next(&rest, &field)) {
+        const uint8_t *semicolon = ph_header_is(&field, PH_BYTES("Received"))
+                                       ? memrchr(field.value.ptr, ';', field.value.len)
+                                       : NULL;
+        is_received = semicolon != NULL &&
+                      ph_mail_date_parse(
+                          ph_bytes_from(field.value, (size_t)(semicolon - field.value.ptr) + 1), out_unix_ms);
+        if (kind == PH_DATE_RECEIVED_OR_SENT && !is_sent && ph_header_is(&field, PH_BYTES("Date"))) {
+            is_sent = ph_mail_date_parse(field.value, out_unix_ms);
+        }
+    }
+    free(start);
+    return is_received || is_sent;
 }

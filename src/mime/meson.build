@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 
-# libidn2 stands on it; no pkg-config file
-unistring = cc.find_library('unistring', has_headers: ['unicase.h', 'uninorm.h'])
-
 sources = files(
   'address.c',
   'base_subject.c',
@@ -13,18 +10,24 @@ sources = files(
   'encoded_word.c',
   'field_names.c',
   'field_reader.c',
+  'flowed.c',
   'fold.c',
   'grams.c',
   'header.c',
+  'html_reference.c',
   'html_text.c',
   'james_properties.c',
   'james_values.c',
   'lines.c',
   'mail_date.c',
   'message_ids.c',
+  'newline.c',
+  'opening.c',
+  'part_text.c',
   'preview.c',
   'quoted_printable.c',
   'raw_text.c',
+  'search_form.c',
   'seven_bit.c',
   'structure.c',
   'structure_code.c',
@@ -45,7 +48,10 @@ unit_tests = files(
   'fold_test.c',
   'grams_test.c',
   'header_test.c',
+  'newline_test.c',
+  'opening_test.c',
   'preview_test.c',
+  'search_form_test.c',
   'seven_bit_test.c',
   'summary_test.c',
   'transfer_test.c',

@@ -1,90 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mime/preview.h"
 
+#include <unictype.h>
+
 #include "base/utf8.h"
-#include "mime/charset.h"
-#include "mime/html_text.h"
-#include "mime/transfer.h"
 
-enum { TEXT_BYTES_MAX = 4 * PH_PREVIEW_BODY_BYTES };
+enum { FIRST_PIECE_BYTES = 512, PIECE_BYTES = 16 * 1024, QUOTED_BYTES_MAX = 64 * 1024 };
 
-static bool is_subtype(const struct ph_part *part, struct ph_bytes subtype)
-{
-    return ph_bytes_ieq(part->subtype, subtype);
-}
+/* ---- Characters ---- */
 
-static bool is_text(const struct ph_part *part)
-{
-    return part->kind == PH_PART_LEAF && ph_bytes_ieq(part->type, PH_BYTES("text")) &&
-           !ph_bytes_ieq(part->disposition, PH_BYTES("attachment"));
-}
+struct words {
+    struct ph_buf text;
+    unsigned count; /* of characters */
+    bool has_blank;
+};
 
-/* Of alternatives, plain text; of others, what comes first. Messages inside are not looked into. */
-const struct ph_part *ph_preview_part(const struct ph_part *root)
-{
-    const struct ph_part *found = NULL;
-    if (root->kind != PH_PART_MULTIPART) {
-        return is_text(root) ? root : NULL;
-    }
-    bool is_alternative = is_subtype(root, PH_BYTES("alternative"));
-    for (const struct ph_part *child = root->children; child != NULL; child = child->next) {
-        const struct ph_part *part = ph_preview_part(child);
-        if (part == NULL) {
-            continue;
-        }
-        if (!is_alternative || is_subtype(part, PH_BYTES("plain"))) {
-            return part;
-        }
-        found = found == NULL ? part : found;
-    }
-    return found;
-}
-
-/* The content as UTF-8. */
-static void decode(const struct ph_part *part, struct ph_bytes content, struct ph_buf *out)
-{
-    struct ph_buf octets = PH_BUF(TEXT_BYTES_MAX);
-    struct ph_transfer transfer;
-    struct ph_charset charset;
-    struct ph_bytes name = {NULL, 0};
-    (void)ph_mime_param_get(&part->params, PH_BYTES("charset"), &name);
-    (void)ph_transfer_init(&transfer, part->encoding);
-    (void)ph_charset_open(&charset, name);
-    ph_transfer_feed(&transfer, content, &octets);
-    if (content.len == part->octets) {
-        ph_transfer_finish(&transfer, &octets);
-    }
-    ph_charset_convert(&charset, ph_buf_view(&octets), out);
-    if (content.len == part->octets) {
-        ph_charset_finish(&charset, out);
-    }
-    ph_charset_close(&charset);
-    ph_buf_fini(&octets);
-}
-
-static void strip(struct ph_buf *text)
-{
-    struct ph_buf stripped = PH_BUF(TEXT_BYTES_MAX);
-    struct ph_html_text html = {0};
-    ph_html_text_feed(&html, ph_buf_view(text), &stripped);
-    ph_html_text_finish(&html, &stripped);
-    ph_buf_fini(text);
-    *text = stripped;
-}
-
-static struct ph_bytes take_line(struct ph_bytes *rest)
-{
-    size_t len = ph_bytes_find(*rest, '\n');
-    struct ph_bytes line = ph_bytes_first(*rest, len);
-    *rest = ph_bytes_from(*rest, len + 1);
-    return line;
-}
-
-/* What is no text of its own: blanks, controls, marks of direction and of no width. */
 static bool is_blank(uint32_t code)
 {
-    return code <= ' ' || (code >= 0x7F && code <= 0xA0) || (code >= 0x2000 && code <= 0x200F) ||
-           (code >= 0x2028 && code <= 0x202F) || code == 0xFEFF || code == 0x034F || code == 0x00AD;
+    return code <= ' ' || (code >= 0x7F && code <= 0xA0) || (code > 0xA0 && uc_is_property_white_space(code));
 }
 
 static bool is_visible_ascii(uint8_t c)
@@ -105,59 +38,165 @@ static size_t plain_len(struct ph_bytes text, unsigned max)
     return len;
 }
 
-/* Appends LINE's characters, blanks made one. *LEFT: how many more there may be. */
-static void put_line(struct ph_bytes line, bool *has_blank, unsigned *left, struct ph_buf *out)
+/* Newsletters pad their first words with invisible characters. Only joiners and variation selectors within a word are kept. */
+static void put_words(struct words *words, struct ph_bytes text)
 {
-    while (line.len > 0 && *left > 0) {
-        struct ph_bytes before = line;
+    while (text.len > 0 && words->count < PH_PREVIEW_CHARACTERS) {
+        const struct ph_bytes before = text;
         uint32_t code = 0;
-        if (!ph_utf8_next(&line, &code) || is_blank(code)) {
-            *has_blank = true;
+        if (!ph_utf8_next(&text, &code) || is_blank(code)) {
+            words->has_blank = true;
             continue;
         }
-        if (*has_blank && *left < PH_PREVIEW_CHARACTERS) {
-            ph_buf_byte(out, ' ');
-            --*left;
+        const bool is_in_word = words->count > 0 && !words->has_blank;
+        if (code > 0xA0 && uc_is_property_default_ignorable_code_point(code) &&
+            !(is_in_word && (code == 0x200C || code == 0x200D || code == 0xFE0F))) {
+            continue;
         }
-        *has_blank = false;
-        if (*left > 0) {
-            ph_buf_bytes(out, ph_bytes_first(before, before.len - line.len));
-            --*left;
+        if (words->has_blank && words->count > 0) {
+            if (++words->count == PH_PREVIEW_CHARACTERS) {
+                return;
+            }
+            ph_buf_byte(&words->text, ' ');
         }
-        size_t plain = plain_len(line, *left);
-        ph_buf_bytes(out, ph_bytes_first(line, plain));
-        line = ph_bytes_from(line, plain);
-        *left -= (unsigned)plain;
-    }
-    *has_blank = true;
-}
-
-static void put_lines(struct ph_bytes text, bool with_quotes, struct ph_buf *out)
-{
-    bool has_blank = false;
-    unsigned left = PH_PREVIEW_CHARACTERS;
-    while (text.len > 0 && left > 0) {
-        struct ph_bytes line = take_line(&text);
-        if (with_quotes || line.len == 0 || line.ptr[0] != '>') {
-            put_line(line, &has_blank, &left, out);
-        }
+        words->has_blank = false;
+        const size_t plain = plain_len(text, PH_PREVIEW_CHARACTERS - ++words->count);
+        ph_buf_bytes(&words->text, ph_bytes_first(before, before.len - text.len + plain));
+        text = ph_bytes_from(text, plain);
+        words->count += (unsigned)plain;
     }
 }
 
-void ph_preview_put(const struct ph_part *part, struct ph_bytes content, struct ph_buf *out)
+/* ---- One part ---- */
+
+struct making {
+    struct ph_body_source source;
+    uint64_t read_bytes;
+    struct words own;
+    struct words quoted;
+    struct words *line;   /* where the current line goes; NULL between lines */
+    bool has_quote_marks; /* the part is not HTML */
+    size_t quoted_bytes;
+    struct ph_buf content;
+    struct ph_buf text;
+    int result;
+    struct ph_error *err;
+};
+
+static void put_lines(struct making *making, struct ph_bytes text)
 {
-    struct ph_buf text = PH_BUF(TEXT_BYTES_MAX);
-    size_t before = out->len;
-    decode(part, ph_bytes_first(content, PH_PREVIEW_BODY_BYTES), &text);
-    if (is_subtype(part, PH_BYTES("html"))) {
-        strip(&text);
+    while (text.len > 0 && making->own.count < PH_PREVIEW_CHARACTERS) {
+        const struct ph_bytes line = ph_bytes_first(text, ph_bytes_find(text, '\n') + 1);
+        if (making->line == NULL) {
+            making->line = line.ptr[0] == '>' && making->has_quote_marks ? &making->quoted : &making->own;
+        }
+        put_words(making->line, line);
+        making->quoted_bytes += making->line == &making->quoted ? line.len : 0;
+        making->line = line.ptr[line.len - 1] == '\n' ? NULL : making->line;
+        text = ph_bytes_from(text, line.len);
     }
-    put_lines(ph_buf_view(&text), false, out);
-    if (out->len == before) {
-        put_lines(ph_buf_view(&text), true, out);
+}
+
+/* Returns whether the search for a preview ends here. */
+static bool read_part(const struct ph_part *part, void *ctx)
+{
+    struct making *making = ctx;
+    struct ph_part_text text;
+    size_t piece = FIRST_PIECE_BYTES;
+    ph_part_text_open(&text, part, PH_PART_VISIBLE);
+    making->line = NULL;
+    making->has_quote_marks = !ph_part_is_html(part);
+    for (uint64_t at = 0; at < part->octets && making->own.count < PH_PREVIEW_CHARACTERS &&
+                          making->quoted_bytes < QUOTED_BYTES_MAX &&
+                          making->read_bytes < PH_PREVIEW_READ_BYTES && making->result == PH_OK;) {
+        ph_buf_clear(&making->content);
+        ph_buf_clear(&making->text);
+        making->result = making->source.read(making->source.ctx, ph_part_offset(part) + at,
+                                             part->octets - at < piece ? (size_t)(part->octets - at) : piece,
+                                             &making->content, making->err);
+        at += making->content.len;
+        making->read_bytes += making->content.len;
+        ph_part_text_feed(&text, ph_buf_view(&making->content), at >= part->octets, &making->text);
+        put_lines(making, ph_buf_view(&making->text));
+        piece = piece < PIECE_BYTES ? 2 * piece : piece;
     }
-    while (out->len > before && out->ptr[out->len - 1] == ' ') {
-        out->len--;
+    ph_part_text_close(&text);
+    return making->result != PH_OK || making->own.count + making->quoted.count > 0;
+}
+
+/* ---- The order of the parts ---- */
+
+static bool is_plain(const struct ph_part *part)
+{
+    return ph_part_is(part, PH_BYTES("text"), PH_BYTES("plain"));
+}
+
+static bool is_for_reading(const struct ph_part *part)
+{
+    return part->kind == PH_PART_LEAF && ph_part_is_text(part) &&
+           !ph_bytes_ieq(part->disposition, PH_BYTES("attachment")) &&
+           ph_bytes_has_word(PH_BYTES("plain html xhtml+xml enriched richtext markdown"), part->subtype);
+}
+
+/* Returns the child that comes before the others, or NULL. */
+static const struct ph_part *preferred_child(const struct ph_part *part)
+{
+    const struct ph_part *child = part->children;
+    if (!ph_bytes_ieq(part->subtype, PH_BYTES("alternative"))) {
+        return ph_part_related_root(part);
     }
-    ph_buf_fini(&text);
+    while (child != NULL && !is_plain(child)) {
+        child = child->next;
+    }
+    return child;
+}
+
+/* Calls TAKE for the parts that a person would read, until it returns true. */
+static bool visit(const struct ph_part *part, bool enters_messages,
+                  bool (*take)(const struct ph_part *part, void *ctx), void *ctx)
+{
+    if (part->kind != PH_PART_MULTIPART &&
+        !(part->kind == PH_PART_MESSAGE && enters_messages && !ph_part_is_encoded(part))) {
+        return is_for_reading(part) && take(part, ctx);
+    }
+    const struct ph_part *preferred = preferred_child(part);
+    bool is_done = preferred != NULL && visit(preferred, enters_messages, take, ctx);
+    for (const struct ph_part *child = part->children; !is_done && child != NULL; child = child->next) {
+        is_done = child != preferred && visit(child, enters_messages, take, ctx);
+    }
+    return is_done;
+}
+
+int ph_preview_make(const struct ph_part *root, struct ph_body_source source, struct ph_buf *out,
+                    struct ph_error *err)
+{
+    struct making making = {.source = source,
+                            .own.text = PH_BUF(PH_PREVIEW_OCTETS),
+                            .quoted.text = PH_BUF(PH_PREVIEW_OCTETS),
+                            .content = PH_BUF(SIZE_MAX),
+                            .text = PH_BUF(SIZE_MAX),
+                            .err = err};
+    (void)(visit(root, false, read_part, &making) || visit(root, true, read_part, &making));
+    ph_buf_bytes(out, ph_buf_view(making.own.count > 0 ? &making.own.text : &making.quoted.text));
+    ph_buf_fini(&making.own.text);
+    ph_buf_fini(&making.quoted.text);
+    ph_buf_fini(&making.content);
+    ph_buf_fini(&making.text);
+    return making.result;
+}
+
+static bool note_first(const struct ph_part *part, void *ctx)
+{
+    *(const struct ph_part **)ctx = part;
+    return true;
+}
+
+bool ph_preview_may_differ(const struct ph_part *root, struct ph_bytes stored)
+{
+    const struct ph_part *first = NULL;
+    struct ph_bytes ignored;
+    return visit(root, true, note_first, (void *)&first)
+               ? stored.len == 0 || !is_plain(first) || ph_bytes_starts(stored, PH_BYTES("BEGIN:")) ||
+                     ph_mime_param_get(&first->params, PH_BYTES("delsp"), &ignored)
+               : stored.len > 0;
 }

@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The first words of a message, as RFC 8970 has them: one line of UTF-8 of at most PH_PREVIEW_CHARACTERS, from the first part that is text and
- * no attachment; HTML without its tags. Quoted lines ("> ...") are passed over where others follow.
+ * The first words of a message, as RFC 8970 has them: one line of UTF-8 from the first visible text that is no attachment. Quoted lines
+ * ("> ...") count only if the part has no others, and an attached message only if the message has no text of its own.
  */
 #ifndef PH_MIME_PREVIEW_H
 #define PH_MIME_PREVIEW_H
 
-#include "mime/structure.h"
+#include "mime/part_text.h"
 
 enum {
-    PH_PREVIEW_CHARACTERS = 200,       /* RFC 8970 section 3.1 */
-    PH_PREVIEW_OCTETS = 800,           /* at most, so many characters take */
-    PH_PREVIEW_BODY_BYTES = 16 * 1024, /* as much of a part is looked at */
+    PH_PREVIEW_CHARACTERS = 200,             /* RFC 8970 section 3.1 */
+    PH_PREVIEW_OCTETS = 800,                 /* at most, so many characters take */
+    PH_PREVIEW_READ_BYTES = 4 * 1024 * 1024, /* of a message, at most */
 };
 
-/* The part that the preview is made of; NULL: there is none, and the preview is empty. */
-const struct ph_part *ph_preview_part(const struct ph_part *root);
+/* Appends the preview of the message with the structure ROOT. It reads only as much as it needs. The errors are those of SOURCE. */
+int ph_preview_make(const struct ph_part *root, struct ph_body_source source, struct ph_buf *out,
+                    struct ph_error *err) PH_MUST_USE;
 
-/* Appends the preview of CONTENT, the first PH_PREVIEW_BODY_BYTES of PART's content as transferred (it may be shorter). */
-void ph_preview_put(const struct ph_part *part, struct ph_bytes content, struct ph_buf *out);
+/* Reports whether ph_preview_make may differ from STORED, which a release up to 0.2.0 made from the start of one part. */
+bool ph_preview_may_differ(const struct ph_part *root, struct ph_bytes stored);
 
 #endif

@@ -23,7 +23,7 @@ static void check_html(const char *html, const char *expected)
         }
         ph_html_text_finish(&state, &out);
         assert_string_equal(ph_buf_cstr(&out), expected);
-        assert_true(out.len <= text.len);
+        assert_true(out.len <= 3 * text.len);
         ph_buf_fini(&out);
     }
 }
@@ -32,21 +32,46 @@ static void test_html(void **state)
 {
     (void)state;
     check_html("a<b>b</b>c", "abc");
-    check_html("<p class=\"a>b\">x</p>y", "\nx\ny");
-    check_html("a<br>b<BR/>c", "a\nb\nc");
+    check_html("<p class=\"a>b\">x</p>y", "x\ny");
+    check_html("<td width=\"1\"\">x</td><p a=b'c>y", "x\ny");
+    check_html("a<br>b<BR/>c \r\n d", "a\nb\nc d");
     check_html("1 &lt; 2 &amp;&#38;&#x26; &nosuch; &", "1 < 2 &&& &nosuch; &");
-    check_html("J&uuml;r&#8217;s&nbsp;x", "J\xC3\xBCr\xE2\x80\x99s x");
-    check_html("&AElig;&Zcaron;&zcaron;&omega;&frac12;&zwnj;&shy;&fjlig;", "ÆŽžω½fj");
+    check_html("J&uuml;r&#8217;s&#146;", "Jür’s’");
+    check_html("&AElig;&Zcaron;&zcaron;&omega;&frac12;&fjlig;", "ÆŽžω½fj");
     check_html("&CounterClockwiseContourIntegral;&Afr;", "∳𝔄");
-    check_html("&; &omeg; &omegas; &OMEGA; &omega &nGt;", "&; &omeg; &omegas; &OMEGA; &omega &nGt;");
+    check_html("&; &omeg; &OMEGA; &omega &uuml &notit;", "&; &omeg; &OMEGA; &omega ü ¬it;");
     check_html("&CounterClockwiseContourIntegrals123;", "&CounterClockwiseContourIntegrals123;");
-    check_html("&#0;&#xD800;&#99999999;", " &#xD800;&#99999999;");
-    check_html("a<!-- x > -- y -->b", "ab");
-    check_html("<style>a { b: '<' } </styl </STYLE >x", "\n\nx");
-    check_html("<script>if (a<b) \"</p>\"</script>y", "\n\ny");
+    check_html("&#0;&#xD800;&#99999999;", "\xEF\xBF\xBD\xEF\xBF\xBD\xEF\xBF\xBD");
+    check_html("a<!-- x > -- y -->b<!-->c", "abc");
+    check_html("<style>a { b: '<' } </styl </STYLE >x", "x");
+    check_html("<script>if (a<b) \"</p>\"</script>y", "y");
     check_html("a < b <\xC3\xBC <", "a < b <\xC3\xBC <");
-    check_html("<!DOCTYPE html><?xml?>t", "\n\nt");
-    check_html("never <closed", "never ");
+    check_html("<!DOCTYPE html><?xml?>t", "t");
+    check_html("never <closed", "never");
+}
+
+static void check_flowed(const char *lines, bool deletes_space, const char *expected)
+{
+    const struct ph_bytes text = ph_bytes_str(lines);
+    for (size_t size = 1; size <= text.len; size++) {
+        struct ph_flowed flowed = {.deletes_space = deletes_space};
+        struct ph_buf out = PH_BUF(65536);
+        for (size_t at = 0; at < text.len; at += size) {
+            ph_flowed_feed(&flowed, ph_bytes_first(ph_bytes_from(text, at), size), &out);
+        }
+        ph_flowed_finish(&flowed, &out);
+        assert_string_equal(ph_buf_cstr(&out), expected);
+        ph_buf_fini(&out);
+    }
+}
+
+static void test_flowed(void **state)
+{
+    (void)state;
+    check_flowed("a \r\nb\r\nc", false, "a b\r\nc");
+    check_flowed("Donau \r\ndampf  \r\nschiff", true, "Donaudampf schiff");
+    check_flowed("> a \r\n> b\r\nc", false, "> a b\r\nc");
+    check_flowed("-- \r\nAnn", false, "-- \r\nAnn");
 }
 
 static void check(const char *message, const char *expected)
@@ -58,13 +83,9 @@ static void check(const char *message, const char *expected)
     ph_header_end_feed(&end, octets);
     ph_summary_init_large(&summary);
     ph_summary_feed(&summary, octets);
-    const struct ph_part *part = ph_preview_part(ph_summary_finish_tree(&summary));
-    if (part != NULL) {
-        struct ph_bytes body = ph_bytes_from(octets, (size_t)end.offset);
-        ph_preview_put(
-            part, ph_bytes_first(ph_bytes_from(body, (size_t)ph_part_offset(part)), (size_t)part->octets),
-            &out);
-    }
+    struct ph_bytes body = ph_bytes_from(octets, (size_t)end.offset);
+    assert_int_equal(ph_preview_make(ph_summary_finish_tree(&summary), ph_body_source_of(&body), &out, NULL),
+                     PH_OK);
     assert_string_equal(ph_buf_cstr(&out), expected);
     ph_buf_fini(&out);
     ph_summary_fini(&summary);
@@ -88,6 +109,11 @@ static void test_previews(void **state)
         "--a\r\nContent-Type: multipart/alternative; boundary=b\r\n\r\n"
         "--b\r\nContent-Type: text/html\r\n\r\n<p>html\r\n--b\r\nContent-Type: text/plain\r\n\r\nplain\r\n--b--\r\n--a--\r\n",
         "plain");
+    check(
+        "Content-Type: multipart/alternative; boundary=b\r\n\r\n--b\r\n\r\n \r\n--b\r\nContent-Type: text/calendar\r\n\r\n"
+        "BEGIN:VCALENDAR\r\n--b\r\nContent-Type: text/html\r\n\r\n<p>Hi&zwnj;&nbsp;&zwnj; Bo\r\n--b--\r\n",
+        "Hi\xE2\x80\x8C Bo");
+    check("Content-Type: message/rfc822\r\n\r\nSubject: x\r\n\r\ninner", "inner");
     check("Content-Type: image/png\r\n\r\nx", "");
 }
 
@@ -101,7 +127,8 @@ static void test_a_long_text_is_cut_between_characters(void **state)
         ph_buf_str(&text, "\xF0\x9F\x98\x80");
     }
     part.octets = text.len;
-    ph_preview_put(&part, ph_buf_view(&text), &out);
+    struct ph_bytes body = ph_buf_view(&text);
+    assert_int_equal(ph_preview_make(&part, ph_body_source_of(&body), &out, NULL), PH_OK);
     assert_int_equal(out.len, 4 * PH_PREVIEW_CHARACTERS);
     assert_false(out.has_overflowed);
     assert_true(ph_utf8_is_valid(ph_buf_view(&out)));
@@ -113,6 +140,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_html),
+        cmocka_unit_test(test_flowed),
         cmocka_unit_test(test_previews),
         cmocka_unit_test(test_a_long_text_is_cut_between_characters),
     };

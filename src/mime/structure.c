@@ -49,3 +49,40 @@ bool ph_mime_param_get(const struct ph_mime_params *params, struct ph_bytes name
     }
     return false;
 }
+
+bool ph_part_is_encoded(const struct ph_part *part)
+{
+    /* Some programs label an attached message as base64 without encoding it. */
+    const bool has_fields =
+        part->kind == PH_PART_MESSAGE && part->children != NULL && part->children->fields.len > 0;
+    return (ph_bytes_ieq(part->encoding, PH_BYTES("base64")) && !has_fields) ||
+           ph_bytes_ieq(part->encoding, PH_BYTES("quoted-printable"));
+}
+
+struct ph_bytes ph_part_encoding(const struct ph_part *part)
+{
+    return part->kind == PH_PART_LEAF || (part->kind == PH_PART_MESSAGE && ph_part_is_encoded(part))
+               ? part->encoding
+               : PH_BYTES("");
+}
+
+static struct ph_bytes without_brackets(struct ph_bytes id)
+{
+    id = ph_bytes_from(id, ph_bytes_starts(id, PH_BYTES("<")) ? 1 : 0);
+    return ph_bytes_first(id, ph_bytes_find(id, '>'));
+}
+
+const struct ph_part *ph_part_related_root(const struct ph_part *part)
+{
+    struct ph_bytes start;
+    if (!ph_part_is(part, PH_BYTES("multipart"), PH_BYTES("related")) ||
+        !ph_mime_param_get(&part->params, PH_BYTES("start"), &start)) {
+        return NULL;
+    }
+    const struct ph_part *child = part->children;
+    while (child != NULL &&
+           (child->id.len == 0 || !ph_bytes_eq(without_brackets(child->id), without_brackets(start)))) {
+        child = child->next;
+    }
+    return child;
+}

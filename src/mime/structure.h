@@ -77,6 +77,12 @@ static inline uint64_t ph_part_offset(const struct ph_part *part)
 const struct ph_part *ph_part_find(const struct ph_part *root, const uint32_t *numbers, unsigned count);
 
 bool ph_part_is(const struct ph_part *part, struct ph_bytes type, struct ph_bytes subtype);
+/* Tests for base64 or quoted-printable. The children of such a message part mean nothing: its decoded content must be opened. */
+bool ph_part_is_encoded(const struct ph_part *part);
+/* Returns the transfer encoding to remove from the content of PART. */
+struct ph_bytes ph_part_encoding(const struct ph_part *part);
+/* Returns the child of a multipart/related that its parameter `start` names, or NULL. */
+const struct ph_part *ph_part_related_root(const struct ph_part *part);
 /* The value of the parameter NAME, in any case; false where there is none. */
 bool ph_mime_param_get(const struct ph_mime_params *params, struct ph_bytes name, struct ph_bytes *out_value);
 

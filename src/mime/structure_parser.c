@@ -185,20 +185,15 @@ static void put_default_type(struct ph_structure_parser *parser, struct ph_part 
     part->params.count = 1;
 }
 
-static bool is_encoded(const struct ph_part *part)
-{
-    return ph_bytes_ieq(part->encoding, PH_BYTES("base64")) ||
-           ph_bytes_ieq(part->encoding, PH_BYTES("quoted-printable"));
-}
-
 /* A message/global may be encoded (RFC 6532 section 3.5); then nobody sees its parts. */
 static enum ph_part_kind kind_of(const struct ph_part *part)
 {
     if (is_type(part, PH_BYTES("multipart"))) {
         return PH_PART_MULTIPART;
     }
-    bool is_message = ph_part_is(part, PH_BYTES("message"), PH_BYTES("rfc822")) ||
-                      (ph_part_is(part, PH_BYTES("message"), PH_BYTES("global")) && !is_encoded(part));
+    bool is_message =
+        ph_part_is(part, PH_BYTES("message"), PH_BYTES("rfc822")) ||
+        (ph_part_is(part, PH_BYTES("message"), PH_BYTES("global")) && !ph_part_is_encoded(part));
     return is_message ? PH_PART_MESSAGE : PH_PART_LEAF;
 }
 

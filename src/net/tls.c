@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "net/net-private.h"
+#include "net/x509_file.h"
 
 struct ph_tls_context {
     atomic_uint references;
@@ -66,49 +67,51 @@ static int choose_certificate(SSL *ssl, int *alert, void *arg)
     return SSL_TLSEXT_ERR_NOACK;
 }
 
-static bool use_chain(SSL_CTX *context, const struct ph_tls_certificate *source)
+static bool use_chain(SSL_CTX *context, BIO *bio)
 {
-    if (source->certificate_pem == NULL) {
-        return SSL_CTX_use_certificate_chain_file(context, source->certificate_path) == 1;
-    }
-    BIO *bio = BIO_new_mem_buf(source->certificate_pem, -1);
     unsigned count = 0;
-    bool is_used = bio != NULL;
-    for (X509 *next; is_used && (next = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL)) != NULL; count++) {
+    bool is_used = true;
+    for (X509 *next; is_used && (next = PEM_read_bio_X509_AUX(bio, NULL, no_passphrase, NULL)) != NULL;
+         count++) {
         is_used = (count == 0 ? SSL_CTX_use_certificate(context, next)
                               : SSL_CTX_add1_chain_cert(context, next)) == 1;
         X509_free(next);
     }
     BIO_free(bio);
-    if (!is_used || count == 0) {
+    if (!is_used || count == 0 || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
         return false;
     }
     ERR_clear_error(); /* of reading past the last certificate */
     return true;
 }
 
-static bool use_key(SSL_CTX *context, const struct ph_tls_certificate *source)
+static bool use_key(SSL_CTX *context, BIO *bio)
 {
-    if (source->key_pem == NULL) {
-        return SSL_CTX_use_PrivateKey_file(context, source->key_path, SSL_FILETYPE_PEM) == 1;
-    }
-    BIO *bio = BIO_new_mem_buf(source->key_pem, -1);
-    EVP_PKEY *key = bio == NULL ? NULL : PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL);
     const bool is_used = key != NULL && SSL_CTX_use_PrivateKey(context, key) == 1;
     EVP_PKEY_free(key);
     BIO_free(bio);
     return is_used;
 }
 
+static BIO *open_pem(const char *pem, const char *path, struct ph_error *err)
+{
+    return pem != NULL ? BIO_new_mem_buf(pem, -1) : ph_x509_file_open(path, err);
+}
+
 int ph_tls_use_certificate(SSL_CTX *context, const struct ph_tls_certificate *files, struct ph_error *err)
 {
     SSL_CTX_set_default_passwd_cb(context, no_passphrase);
     ERR_clear_error();
-    if (!use_chain(context, files)) {
-        return fail_openssl(err, files->certificate_path, "not a usable certificate");
+    BIO *bio = open_pem(files->certificate_pem, files->certificate_path, err);
+    if (bio == NULL || !use_chain(context, bio)) {
+        return bio == NULL ? PH_EINVALID
+                           : fail_openssl(err, files->certificate_path, "not a usable certificate");
     }
-    if (!use_key(context, files)) {
-        return fail_openssl(err, files->key_path, "not a usable key for this certificate");
+    bio = open_pem(files->key_pem, files->key_path, err);
+    if (bio == NULL || !use_key(context, bio)) {
+        return bio == NULL ? PH_EINVALID
+                           : fail_openssl(err, files->key_path, "not a usable key for this certificate");
     }
     if (SSL_CTX_check_private_key(context) != 1) {
         return fail_openssl(err, files->key_path, "the key does not match the certificate");

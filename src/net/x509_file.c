@@ -7,7 +7,7 @@
 #include <openssl/pem.h>
 #include <stdio.h>
 
-#include "base/path_error.h"
+#include "base/text/small_file.h"
 
 struct kind {
     const char *name;
@@ -38,7 +38,7 @@ static bool read_pem(BIO *file, const struct kind *kind, OPENSSL_STACK *list)
 static bool read_der(BIO *file, const struct kind *kind, OPENSSL_STACK *list)
 {
     char next = 0;
-    ASN1_VALUE *object = BIO_reset(file) == 0 ? ASN1_item_d2i_bio(kind->item, file, NULL) : NULL;
+    ASN1_VALUE *object = BIO_reset(file) == 1 ? ASN1_item_d2i_bio(kind->item, file, NULL) : NULL;
     if (object == NULL || OPENSSL_sk_push(list, object) <= 0) {
         ASN1_item_free(object, kind->item);
         return true;
@@ -46,18 +46,34 @@ static bool read_der(BIO *file, const struct kind *kind, OPENSSL_STACK *list)
     return BIO_read(file, &next, 1) <= 0;
 }
 
+BIO *ph_x509_file_open(const char *path, struct ph_error *err)
+{
+    enum { FILE_BYTES_MAX = 256 * 1024 * 1024, DER_SEQUENCE = 0x30, DER_LONG_LENGTH = 0x80 };
+    const struct ph_small_file file = {path, .max_bytes = FILE_BYTES_MAX, .form = PH_TEXT_RAW,
+                                       .unreadable = PH_EINVALID};
+    struct ph_buf text;
+    BIO *bio = ph_small_file_read(&file, &text, err) == PH_OK ? BIO_new(BIO_s_secmem()) : NULL;
+    if (bio != NULL) {
+        const bool is_der = text.len > 1 && text.ptr[0] == DER_SEQUENCE && text.ptr[1] >= DER_LONG_LENGTH;
+        ph_text_normalize(&text, is_der ? PH_TEXT_RAW : PH_TEXT_LINES);
+        BIO_set_flags(bio, BIO_FLAGS_NONCLEAR_RST);
+        (void)BIO_set_mem_eof_return(bio, 0);
+        (void)BIO_write(bio, text.ptr, (int)text.len);
+    }
+    ph_buf_wipe(&text);
+    return bio;
+}
+
 static int read_file(const char *path, const struct kind *kind, OPENSSL_STACK *list, struct ph_error *err)
 {
-    FILE *stream = fopen(path, "re");
-    if (stream == NULL) {
-        return ph_fail_path(err, PH_EINVALID, errno, PH_PATH_READ, path, "%.160s", path);
+    BIO *file = ph_x509_file_open(path, err);
+    if (file == NULL) {
+        return PH_EINVALID;
     }
     ERR_clear_error();
-    BIO *file = BIO_new_fp(stream, BIO_NOCLOSE);
-    const bool is_intact = file != NULL && list != NULL && read_pem(file, kind, list);
+    const bool is_intact = list != NULL && read_pem(file, kind, list);
     const bool is_whole = !is_intact || OPENSSL_sk_num(list) > 0 || read_der(file, kind, list);
     BIO_free(file);
-    (void)fclose(stream);
     ERR_clear_error();
     if (!is_intact) {
         return ph_fail(err, PH_EINVALID, "%.160s: a %s is damaged or cut off", path, kind->name);

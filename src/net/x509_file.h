@@ -16,5 +16,7 @@
 int ph_x509_file_certificates(const char *path, STACK_OF(X509) * *out_list, struct ph_error *err) PH_MUST_USE;
 /* The caller frees the list with sk_X509_CRL_pop_free, also after an error. */
 int ph_x509_file_crls(const char *path, STACK_OF(X509_CRL) * *out_list, struct ph_error *err) PH_MUST_USE;
+/* Returns the content of PATH, a PEM file in any encoding of base/text/small_file.h or a DER file. NULL: it is unreadable. */
+BIO *ph_x509_file_open(const char *path, struct ph_error *err);
 
 #endif

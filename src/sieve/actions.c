@@ -2,6 +2,7 @@
 /* Turns commands into actions, and enforces their limits and conflicts. */
 #include <sodium.h>
 
+#include "base/text/spelling.h"
 #include "sieve/address.h"
 #include "sieve/run-private.h"
 
@@ -177,7 +178,7 @@ static void redirect(struct ph_sieve_run *run, const struct ph_sieve_node *node)
     }
     for (size_t i = 0; i < run->actions.count; i++) {
         const struct ph_sieve_action *earlier = &run->actions.items[i];
-        if (earlier->kind == PH_SIEVE_REDIRECT && ph_bytes_ieq(earlier->redirect.address, address)) {
+        if (earlier->kind == PH_SIEVE_REDIRECT && ph_address_eq(earlier->redirect.address, address)) {
             return;
         }
     }

@@ -2,6 +2,7 @@
 #include "sieve/address.h"
 
 #include "base/split.h"
+#include "base/text/spelling.h"
 #include "base/utf8.h"
 #include "sieve/field.h"
 #include "sieve/text.h"
@@ -193,7 +194,7 @@ static const char *add_recipient(struct ph_sieve_mailto *mailto, struct ph_bytes
         return "invalid recipient";
     }
     for (size_t i = 0; i < mailto->count; i++) {
-        if (ph_bytes_ieq(mailto->recipients[i].address, address)) {
+        if (ph_address_eq(mailto->recipients[i].address, address)) {
             mailto->recipients[i].role =
                 role < mailto->recipients[i].role ? role : mailto->recipients[i].role;
             return NULL;

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The body test (RFC 5173) and extracttext (RFC 5703 section 7). */
 #include "base/utf8.h"
-#include "mime/charset.h"
-#include "mime/html_text.h"
-#include "mime/transfer.h"
+#include "mime/part_text.h"
 #include "sieve/run-private.h"
 
 enum { CHUNK_BYTES = 16 * 1024, PART_WORK = 200 };
@@ -14,74 +12,21 @@ static struct ph_bytes content_of(const struct ph_sieve_run *run, const struct p
     return ph_bytes_first(rest, (size_t)part->octets);
 }
 
-static bool is_html(const struct ph_part *part)
-{
-    return ph_part_is(part, PH_BYTES("text"), PH_BYTES("html")) ||
-           ph_part_is(part, PH_BYTES("application"), PH_BYTES("xhtml+xml"));
-}
-
-static bool is_text(const struct ph_part *part)
-{
-    return ph_bytes_ieq(part->type, PH_BYTES("text")) || is_html(part);
-}
-
-struct decoder {
-    struct ph_transfer transfer;
-    struct ph_charset charset;
-    struct ph_html_text html;
-    bool converts;
-    bool strips_html;
-    struct ph_buf bytes;
-    struct ph_buf text;
-};
-
-static void decode_chunk(struct decoder *d, struct ph_bytes chunk, bool is_last, struct ph_buf *out)
-{
-    ph_buf_clear(&d->bytes);
-    ph_buf_clear(&d->text);
-    struct ph_buf *bytes = d->converts ? &d->bytes : out;
-    struct ph_buf *text = d->strips_html ? &d->text : out;
-    ph_transfer_feed(&d->transfer, chunk, bytes);
-    if (is_last) {
-        ph_transfer_finish(&d->transfer, bytes);
-    }
-    if (d->converts) {
-        ph_charset_convert(&d->charset, ph_buf_view(bytes), text);
-    }
-    if (d->converts && is_last) {
-        ph_charset_finish(&d->charset, text);
-    }
-    if (d->strips_html) {
-        ph_html_text_feed(&d->html, ph_buf_view(text), out);
-    }
-    if (d->strips_html && is_last) {
-        ph_html_text_finish(&d->html, out);
-    }
-}
-
 /* Appends the decoded content of PART, and stops once OUT has WANTED bytes. Returns whether its encoding and charset are known. */
 static bool decode(struct ph_sieve_run *run, const struct ph_part *part, bool strips_html, size_t wanted,
                    struct ph_buf *out)
 {
-    struct decoder d = {.converts = is_text(part),
-                        .strips_html = strips_html && is_html(part),
-                        .bytes = PH_BUF(PH_SIEVE_MEMORY_MAX),
-                        .text = PH_BUF(PH_SIEVE_MEMORY_MAX)};
-    struct ph_bytes charset = {NULL, 0};
-    bool has_charset = ph_mime_param_get(&part->params, PH_BYTES("charset"), &charset);
-    bool is_known = ph_charset_open(&d.charset, charset) || !has_charset;
-    is_known = ph_transfer_init(&d.transfer, ph_transfer_name(part->encoding, part->encoding)) && is_known;
+    struct ph_part_text text;
+    ph_part_text_open(&text, part, strips_html ? PH_PART_VISIBLE : PH_PART_SOURCE);
     struct ph_bytes rest = content_of(run, part);
     do {
         struct ph_bytes chunk = ph_bytes_first(rest, CHUNK_BYTES);
         rest = ph_bytes_from(rest, chunk.len);
-        decode_chunk(&d, chunk, rest.len == 0, out);
+        ph_part_text_feed(&text, chunk, rest.len == 0, out);
         (void)ph_sieve_spend(run, PART_WORK + chunk.len / 4);
     } while (rest.len > 0 && out->len < wanted && !out->has_overflowed && run->code == PH_OK);
-    ph_charset_close(&d.charset);
-    ph_buf_fini(&d.bytes);
-    ph_buf_fini(&d.text);
-    return is_known;
+    ph_part_text_close(&text);
+    return text.is_known;
 }
 
 static bool has_type(struct ph_sieve_run *run, const struct ph_part *part, struct ph_sieve_strings types)
@@ -124,6 +69,22 @@ static void match_multipart(struct ph_sieve_match *match, const struct ph_part *
            ph_sieve_match_value(match, epilogue));
 }
 
+/* Makes each run of white space one space, so that a phrase matches wherever the sender wrapped it. Returns whether TEXT changed. */
+static bool join_lines(struct ph_buf *text)
+{
+    size_t len = 0;
+    bool is_changed = false;
+    for (size_t i = 0; i < text->len; i++) {
+        const uint8_t c = text->ptr[i];
+        const bool is_repeated = c <= ' ' && len > 0 && text->ptr[len - 1] == ' ';
+        text->ptr[len] = c < ' ' ? (uint8_t)' ' : c;
+        len += !is_repeated;
+        is_changed |= c < ' ' || is_repeated;
+    }
+    text->len = len;
+    return is_changed;
+}
+
 static void match_part(struct ph_sieve_match *match, const struct ph_part *part, bool strips_html)
 {
     struct ph_sieve_run *run = match->run;
@@ -138,7 +99,10 @@ static void match_part(struct ph_sieve_match *match, const struct ph_part *part,
     } else {
         struct ph_buf text = PH_BUF(PH_SIEVE_BODY_BYTES_MAX);
         (void)decode(run, part, strips_html, SIZE_MAX, &text);
-        (void)ph_sieve_match_value(match, ph_buf_view(&text));
+        if (ph_sieve_match_value(match, ph_buf_view(&text)) && strips_html && !ph_sieve_counts(match->node) &&
+            join_lines(&text)) {
+            (void)ph_sieve_match_value(match, ph_buf_view(&text));
+        }
         ph_buf_fini(&text);
     }
 }
@@ -157,7 +121,7 @@ bool ph_sieve_test_body(struct ph_sieve_run *run, const struct ph_sieve_node *no
         struct ph_sieve_strings types = ph_sieve_expand_list(run, content);
         for (size_t i = 0; i < message->parts.count && !match.is_matched && ph_sieve_spend(run, 4); i++) {
             const struct ph_part *part = message->parts.items[i].mime;
-            if (content == NULL ? is_text(part) : has_type(run, part, types)) {
+            if (content == NULL ? ph_part_is_text(part) : has_type(run, part, types)) {
                 match_part(&match, part, content == NULL);
             }
         }
@@ -169,7 +133,7 @@ void ph_sieve_extract_text(struct ph_sieve_run *run, const struct ph_sieve_node 
 {
     const struct ph_part *part = run->message.parts.items[run->part].mime;
     struct ph_buf text = PH_BUF(PH_SIEVE_MEMORY_MAX);
-    if (!is_text(part) || !decode(run, part, true, PH_SIEVE_VALUE_BYTES_MAX, &text)) {
+    if (!ph_part_is_text(part) || !decode(run, part, true, PH_SIEVE_VALUE_BYTES_MAX, &text)) {
         ph_buf_clear(&text);
     }
     const struct ph_sieve_argument *first = ph_sieve_value(node, PH_SIEVE_TAG(FIRST));

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "sieve/field.h"
 
+#include "base/text/idna.h"
 #include "base/utf8.h"
+#include "mime/address.h"
 #include "sieve/text.h"
 
 enum { LINE_BYTES = 78, LINE_BYTES_MAX = 998, ENCODED_LINE_BYTES = 60 };
@@ -58,6 +60,57 @@ static void put_folded(struct ph_buf *out, struct ph_bytes text, size_t column)
     }
 }
 
+static void put_phrase(struct ph_buf *out, struct ph_bytes phrase)
+{
+    if (!ph_utf8_is_ascii(phrase)) {
+        put_encoded(out, phrase, 0);
+        return;
+    }
+    const bool is_encoded = ph_bytes_starts(phrase, PH_BYTES("=?"));
+    ph_buf_str(out, is_encoded ? " " : " \"");
+    for (size_t i = 0; i < phrase.len; i++) {
+        ph_buf_str(out, ph_sieve_is_in(phrase.ptr[i], "\"\\") ? "\\" : "");
+        ph_buf_byte(out, phrase.ptr[i]);
+    }
+    ph_buf_str(out, is_encoded ? "" : "\"");
+}
+
+/* Encodes only the display names (RFC 2047 section 5). Returns false and appends nothing if TEXT is not a list of addresses. */
+static bool put_addresses(struct ph_buf *out, struct ph_bytes text)
+{
+    struct ph_mime_address_reader reader = ph_mime_addresses(text);
+    struct ph_mime_address address;
+    struct ph_arena arena;
+    const size_t before = out->len;
+    const char *separator = "";
+    bool is_valid = true;
+    ph_arena_init(&arena, 0);
+    while (is_valid && ph_mime_address_next(&reader, &arena, &address)) {
+        ph_buf_str(out, address.kind == PH_MIME_ADDRESS_GROUP_END ? ";" : separator);
+        separator = address.kind == PH_MIME_ADDRESS_GROUP ? "" : ",\r\n";
+        is_valid = address.name.len + address.mailbox.len + address.host.len < LINE_BYTES_MAX / 3;
+        if (address.kind == PH_MIME_ADDRESS_GROUP) {
+            put_phrase(out, address.mailbox);
+            ph_buf_str(out, " :");
+        } else if (address.kind == PH_MIME_ADDRESS_MAILBOX) {
+            const char *local = ph_arena_strdup(&arena, address.mailbox);
+            const char *quote = strpbrk(local, " ()<>[]:;@,") != NULL ? "\"" : "";
+            const char *whole = ph_arena_printf(&arena, "%s%s%s@%s", quote, local, quote,
+                                                ph_arena_strdup(&arena, address.host));
+            is_valid = is_valid && address.host.len > 0 && strpbrk(local, "\"\\") == NULL;
+            if (address.name.len > 0) {
+                put_phrase(out, address.name);
+            }
+            ph_buf_str(out, " <");
+            ph_buf_bytes(out, ph_idna_address(ph_bytes_str(whole), &arena));
+            ph_buf_byte(out, '>');
+        }
+    }
+    ph_arena_fini(&arena);
+    out->len = is_valid ? out->len : before;
+    return out->len > before;
+}
+
 void ph_sieve_put_field(struct ph_buf *out, struct ph_bytes name, struct ph_bytes value)
 {
     struct ph_buf line = PH_BUF(value.len + 1);
@@ -72,10 +125,10 @@ void ph_sieve_put_field(struct ph_buf *out, struct ph_bytes name, struct ph_byte
     struct ph_bytes text = ph_bytes_trim(ph_buf_view(&line));
     ph_buf_bytes(out, name);
     ph_buf_byte(out, ':');
-    if (needs_encoding(text, name.len + 2)) {
-        put_encoded(out, text, name.len + 1);
-    } else {
+    if (!needs_encoding(text, name.len + 2)) {
         put_folded(out, text, name.len + 1);
+    } else if (!ph_mime_is_address_field(name) || !put_addresses(out, text)) {
+        put_encoded(out, text, name.len + 1);
     }
     ph_buf_str(out, "\r\n");
     ph_buf_fini(&line);

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The tests header, address, exists and envelope, with subaddress (RFC 5233) and mime (RFC 5703 section 4). */
+#include "base/text/idna.h"
+#include "base/utf8.h"
 #include "mime/address.h"
 #include "mime/content_value.h"
 #include "mime/encoded_word.h"
@@ -15,7 +17,7 @@ static bool begin_parse(struct ph_sieve_run *run, const struct ph_sieve_field *f
 }
 
 /* LOCAL is unquoted. */
-static void match_address(struct ph_sieve_match *match, struct ph_bytes local, struct ph_bytes domain)
+static void match_spelling(struct ph_sieve_match *match, struct ph_bytes local, struct ph_bytes domain)
 {
     struct ph_sieve_run *run = match->run;
     const struct ph_sieve_node *node = match->node;
@@ -41,6 +43,20 @@ static void match_address(struct ph_sieve_match *match, struct ph_bytes local, s
         value = ph_sieve_view(run, &run->text);
     }
     (void)ph_sieve_match_value(match, value);
+}
+
+/* An international domain matches in both spellings. */
+static void match_address(struct ph_sieve_match *match, struct ph_bytes local, struct ph_bytes domain)
+{
+    enum { IDNA_WORK = 500 };
+    const bool is_ascii = ph_utf8_is_ascii(domain);
+    match_spelling(match, local, domain);
+    if ((!is_ascii || ph_idna_has_a_label(domain)) && ph_sieve_match_continues(match) &&
+        !ph_sieve_counts(match->node) && ph_sieve_spend(match->run, IDNA_WORK) &&
+        (is_ascii ? ph_idna_to_unicode : ph_idna_to_ascii)(domain, &match->run->scratch, &domain, NULL) ==
+            PH_OK) {
+        match_spelling(match, local, domain);
+    }
 }
 
 /* An invalid address has no parts (RFC 5228 section 2.7.4). As in Pigeonhole, :all sees the text of its field,

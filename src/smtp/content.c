@@ -38,6 +38,10 @@ static void keep(void *ctx, struct ph_bytes content)
     if (session->protocol == PH_SMTP_LMTP) {
         find_bare_lf(transaction, content);
     }
+    struct ph_buf lines = PH_BUF(SIZE_MAX);
+    if (ph_smtp_context_of(conn)->bare_newline != PH_SMTP_BARE_NEWLINE_REJECT) {
+        content = ph_line_repair(&transaction->line_repair, content, &lines);
+    }
     if (transaction->refusal == PH_SMTP_NO_REPLY) {
         int rc = ph_delivery_write(transaction->delivery, content, &err);
         if (rc != PH_OK) {
@@ -47,6 +51,7 @@ static void keep(void *ctx, struct ph_bytes content)
             ph_smtp_filters_content(session, content);
         }
     }
+    ph_buf_fini(&lines);
 }
 
 /* LMTP accepts a bare CR, because its client has accepted the message and could only bounce it. */

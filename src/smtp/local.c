@@ -2,9 +2,8 @@
 /* Users are known by number only, because the sandbox does not allow the name service to load its modules. */
 #include "smtp/local.h"
 #include "account/domain_settings.h"
+#include "base/text/idna.h"
 #include "delivery/expand/postmaster.h"
-
-#include <idn2.h>
 
 #include "smtp/session.h"
 
@@ -59,12 +58,9 @@ static int keep_first(struct ph_bytes domain, void *ctx)
 /* Returns NAME with A-labels, so that mail from it does not need SMTPUTF8. */
 static const char *to_ascii(const char *name, struct ph_arena *arena)
 {
-    char *ascii = NULL;
-    if (idn2_to_ascii_8z(name, &ascii, IDN2_NONTRANSITIONAL) == IDN2_OK) {
-        name = ph_arena_strdup(arena, ph_bytes_str(ascii));
-        idn2_free(ascii);
-    }
-    return name;
+    struct ph_bytes ascii;
+    return ph_idna_to_ascii(ph_bytes_str(name), arena, &ascii, NULL) == PH_OK ? ph_arena_strdup(arena, ascii)
+                                                                              : name;
 }
 
 /* Finds the site's own domain, or else the first local domain unless that is isolated, or else the host name. */

@@ -4,9 +4,9 @@
 
 #include "base/utf8.h"
 #include "delivery/header_text.h"
-#include "delivery/newline.h"
 #include "mime/address.h"
 #include "mime/header.h"
+#include "mime/newline.h"
 #include "smtp/local_commas.h"
 
 /* ---- Lines ---- */

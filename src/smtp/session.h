@@ -12,6 +12,7 @@
 #define PH_SMTP_SESSION_H
 
 #include "delivery/filter/chain.h"
+#include "mime/opening.h"
 #include "smtp/data.h"
 #include "smtp/line.h"
 #include "smtp/reply.h"
@@ -55,12 +56,13 @@ struct ph_smtp_transaction {
     bool has_too_many; /* a recipient was refused for that */
     bool is_recorded;  /* as refused, by ph_smtp_record_abort */
     uint64_t begun_us;
-    uint64_t complete_us;             /* when its last octets had come */
-    uint64_t size;                    /* octets of content, those that were refused too */
-    struct ph_smtp_data reader;       /* of DATA */
-    struct ph_smtp_newlines newlines; /* of BDAT */
-    bool ends_with_cr;                /* LMTP: the content so far */
-    bool has_bare_lf;                 /* LMTP */
+    uint64_t complete_us;              /* when its last octets had come */
+    uint64_t size;                     /* octets of content, those that were refused too */
+    struct ph_smtp_data reader;        /* of DATA */
+    struct ph_smtp_newlines newlines;  /* of BDAT */
+    bool ends_with_cr;                 /* LMTP: the content so far */
+    struct ph_line_repair line_repair; /* for `bare_newline: accept` */
+    bool has_bare_lf;                  /* LMTP */
     enum ph_smtp_reply
         refusal; /* why the content is not wanted, once that is known; the first reason counts */
     int result;  /* of the delivery */

@@ -2,6 +2,7 @@
 
 sources = files(
   'denormalize.c',
+  'previews.c',
   'expire.c',
   'expire_folders.c',
   'expire_mailbox.c',

@@ -100,6 +100,13 @@ def test_refusals(site, path, host, status):
     assert ask(site, path, host).status == status
 
 
+def test_outlook_is_told_where_autodiscover_is(site):
+    answer = ask(site, "/autodiscover/autodiscover.json/v1.0/bo@example.org?Protocol=Autodiscoverv1")
+    url = f"https://mail.example.org:{site.port('jmap', 'implicit')}/autodiscover/autodiscover.xml"
+    assert json.loads(answer.body) == {"Protocol": "AutodiscoverV1", "Url": url}
+    assert ask(site, "/autodiscover/autodiscover.json?Email=bo@example.org&Protocol=ActiveSync").status == 400
+
+
 def test_the_plain_port_takes_no_login(site):
     assert ask(site, "/mail/config-v1.1.xml", is_plain=True).status == 200
     response = ask(site, "/.well-known/jmap", "elsewhere.example", is_plain=True)

@@ -278,3 +278,23 @@ def test_out_to_a_live_server_and_nothing_twice(far, store):
     assert [(one["exported"], one["present"], one["flagged"]) for one in second["mailboxes"]] == [
         (2, len(messages) + 2, 6), (0, 3, 0)]
     assert without_uids(far.dovecot.state(USER)) == mine
+
+
+@pytest.mark.parametrize("has_logged_in", [False, True])
+def test_folders_keep_their_special_uses(store, tmp_path, has_logged_in):
+    port = free_port()
+    sent = "namespace inbox {\n  inbox = yes\n  mailbox Gesendet {\n    special_use = \\Sent\n    auto = create\n  }\n}\n"
+    store.config["mailboxes"] = {"defaults": ["Sent"]}
+    store.write_config()
+    store.add()
+    store.start()
+
+    def sent_folders():
+        with store.imap() as client:
+            return [line.split()[-1].strip(b'"') for line in client.list()[1] if b"\\Sent" in line], len(client.list()[1])
+
+    if has_logged_in:
+        assert sent_folders() == ([b"Sent"], 2)
+    with Dovecot(settings=tls_settings(store.authority, port) + sent) as dovecot:
+        run_import(store, Far(dovecot, port, store.authority, tmp_path))
+    assert sent_folders() == ([b"Gesendet"], 3 if has_logged_in else 2)

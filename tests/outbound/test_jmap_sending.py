@@ -210,3 +210,22 @@ def test_old_submissions_expire(sender, jmap):
     sender.stop()
     with contextlib.closing(sqlite3.connect(sender.data_dir / "posthouse.db")) as db:
         assert db.execute("SELECT count(DISTINCT submission) FROM outboundSubmissions").fetchone() == (4,)
+
+
+def test_an_international_domain_needs_no_smtputf8(make_sender, make_peer):
+    """Neither for a user's message, nor for an automatic reply."""
+    relay, user = make_peer(), "ed@müller.example"
+    server = make_sender(relay=relay.address, listeners=LISTENERS)
+    server.domain_add("müller.example")
+    server.user_add(user, PASSWORD)
+    with client_of(server, user) as client:
+        [identity] = client.call("Identity/get")["list"]
+        [box] = client.call("Mailbox/query", filter={"role": "inbox"})["ids"]
+        record = {"mailboxIds": {box: True}, "from": [{"email": identity["email"]}], "to": [{"email": "kim@bücher.example"}]}
+        created = client.call("Email/set", create={"e": record})["created"]["e"]["id"]
+        assert client.call("EmailSubmission/set", create={"s": {"emailId": created, "identityId": identity["id"]}})["created"]
+    until(lambda: len(relay.messages) == 1)
+    server.cli("vacation", "set", user, stdin=b"Away")
+    server.deliver(b"From: bob@example.net\r\nTo: ed@xn--mller-kva.example\r\n\r\nx\r\n", user, sender=BOB)
+    until(lambda: len(relay.messages) == 2)
+    assert all(message.isascii() and b"ed@xn--mller-kva.example" in message for message in relay.messages)

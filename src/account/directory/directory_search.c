@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Filters, and the meaning of a user's attributes. */
-#include <idn2.h>
 #include <sodium.h>
 #include <strings.h>
 
 #include "account/address.h"
 #include "account/directory/directory-private.h"
 #include "base/problems.h"
+#include "base/text/idna.h"
 #include "directory/ldap_value.h"
 #include "store/account/directory_link.h"
 
@@ -69,13 +69,10 @@ static struct ph_bytes with_ascii_domain(struct ph_bytes address, struct ph_aren
 {
     struct ph_bytes local;
     struct ph_bytes domain;
-    char *ascii = NULL;
-    if (ph_address_split(address, &local, &domain) &&
-        idn2_to_ascii_8z(ph_arena_strdup(arena, domain), &ascii, IDN2_NONTRANSITIONAL) == IDN2_OK) {
-        address = ph_address_join(local, ph_bytes_str(ascii), arena);
-        idn2_free(ascii);
-    }
-    return address;
+    return ph_address_split(address, &local, &domain) &&
+                   ph_idna_to_ascii(domain, arena, &domain, NULL) == PH_OK
+               ? ph_address_join(local, domain, arena)
+               : address;
 }
 
 /* Adds an alternative for each spelling of ADDRESS in each of ATTRIBUTES. */

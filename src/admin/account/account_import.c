@@ -42,6 +42,9 @@ static int begin(void *ctx, const struct ph_import_folder *folder, bool *out_kee
     if (import->restores) {
         json_object_set_new(arguments, "restores", json_true());
     }
+    if (folder->use.len > 0) {
+        json_object_set_new(arguments, "use", json_stringn((const char *)folder->use.ptr, folder->use.len));
+    }
     int code = ask(import, "import begin", arguments, NULL, &result, err);
     *out_keeps_uids = json_is_true(json_object_get(result, "keeps_uids"));
     counts->renewed = number_of(result, "new_uid_validity");

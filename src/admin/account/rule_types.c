@@ -115,6 +115,11 @@ static int spell_address_or_domain(const struct ph_rule_job *job, struct ph_byte
     (void)ph_address_split(text, &local, &domain);
     const bool is_domain = local.len == 0 || ph_bytes_eq(local, PH_BYTES("*"));
     domain.len -= domain.len > 0 && domain.ptr[domain.len - 1] == '.' ? 1 : 0;
+    if (ph_bytes_starts(domain, PH_BYTES("*.")) || ph_bytes_starts(domain, PH_BYTES("."))) {
+        return ph_fail(job->err, PH_EINVALID,
+                       "a domain has no wildcard; a sender rule for %s covers its subdomains too",
+                       text_of(job, ph_bytes_from(domain, ph_bytes_find(domain, '.') + 1)));
+    }
     const int result = ph_address_canonical_in_envelope(
         ph_address_join(is_domain ? PH_BYTES("x") : local, domain, job->arena), job->arena, &address,
         job->err);
@@ -216,6 +221,12 @@ int ph_rule_parse(const struct ph_rule_job *job, const struct ph_rule_field *fie
 {
     struct ph_rule_name name;
     int result = ph_rule_spell(job, field, text, &name);
+    if (result == PH_OK && name.form == PH_FORM_ADDRESS && (field->forms & PH_FORM_DOMAIN) != 0 &&
+        has_byte(name.term, '*') && ph_user_check(job->admin->accounts, name.text, NULL) != PH_OK) {
+        result = ph_fail(job->err, PH_EINVALID,
+                         "%s: wildcards are not supported; give one address, or the domain %s for all of it",
+                         quoted(job, text), text_of(job, ph_bytes_from(ph_term_domain(name.term), 1)));
+    }
     result = result == PH_OK ? check_conditions(job, field->forms, &name) : result;
     *out_term = name.term;
     if (result != PH_OK || name.form != PH_FORM_ADDRESS || (field->forms & PH_FORM_USER) == 0) {

@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "base/path_error.h"
+#include "base/text/small_file.h"
 #include "http/client.h"
 
 enum { CONNECT_SECONDS = 3, SECONDS = 30, TOKEN_MAX = 256 };
@@ -16,18 +16,8 @@ static const size_t ANSWER_MAX = (size_t)64 << 20;
 /* OUT has room for TOKEN_MAX octets behind what stands there. */
 static int append_token(const char *path, char *out, struct ph_error *err)
 {
-    char *end = out + strlen(out);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return ph_fail_path(err, ph_error_class_of_errno(errno), errno, PH_PATH_READ, path,
-                            "history.token_file: %.160s", path);
-    }
-    bool is_there = fgets(end, TOKEN_MAX, file) != NULL;
-    fclose(file);
-    end[is_there ? strcspn(end, "\r\n") : 0] = '\0';
-    return *end != '\0'
-               ? PH_OK
-               : ph_fail(err, PH_EINVALID, "history.token_file: %.160s: the first line is empty", path);
+    return ph_small_file_line(&(struct ph_small_file){.path = path, .key = "history.token_file"},
+                              out + strlen(out), TOKEN_MAX, err);
 }
 
 static size_t take(char *octets, size_t size, size_t count, void *ctx)

@@ -8,6 +8,7 @@
 #include "admin/operations/operations.h"
 #include "base/arena.h"
 #include "base/wait.h"
+#include "mime/opening.h"
 #include "store/account/quota_limit.h"
 
 /* One operation while it runs. */
@@ -92,10 +93,8 @@ ph_operation_run ph_op_route_test;
 ph_operation_run ph_op_shared_mailbox_create;
 /* operations_deliver.c */
 ph_operation_run ph_op_deliver;
-/* Passes the message file in the request's content, from OFFSET on, to WRITE: with CRLF line ends, and without a byte order mark
- * or an mbox "From " line. */
-typedef int ph_op_message_writer(void *ctx, struct ph_bytes lines, struct ph_error *err);
-int ph_op_read_message(struct ph_operation *op, uint64_t offset, ph_op_message_writer *write,
+/* Passes the message file in the request's content, from OFFSET on, to WRITE (mime/opening.h). It ends the last line. */
+int ph_op_read_message(struct ph_operation *op, uint64_t offset, ph_message_writer *write,
                        void *ctx) PH_MUST_USE;
 /* audit_query.c, lockout.c */
 ph_operation_run ph_op_audit, ph_op_lockout_list, ph_op_lockout_clear;

@@ -13,6 +13,7 @@
 #include "admin/operations/redaction.h"
 #include "admin/tasks/tasks.h"
 #include "base/rfc3339.h"
+#include "base/utf8.h"
 
 enum { TELL_MS = 1000 };
 
@@ -75,14 +76,10 @@ static void redact_answer(struct ph_operation *op, int result)
     }
 }
 
-int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
-                 const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
+static int run(struct ph_admin *admin, const struct ph_op_declaration *declaration,
+               const struct ph_admin_request *request, const struct ph_admin_sink *sink, json_t **out_result,
+               struct ph_error *err)
 {
-    *out_result = NULL;
-    const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
-    if (declaration == NULL || declaration->run == NULL) {
-        return ph_fail(err, PH_EINVALID, "no such operation: %.60s", request->operation);
-    }
     struct ph_operation op = {
         .admin = admin,
         .request = request,
@@ -121,6 +118,51 @@ int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
     } else {
         json_decref(op.result);
     }
+    return result;
+}
+
+/* If an address in ARGUMENTS is stored in another case, sets *OUT_COPY to arguments that have the stored spelling. */
+static int respell(const struct ph_admin *admin, const struct ph_op_declaration *declaration,
+                   const json_t *arguments, json_t **out_copy, struct ph_error *err)
+{
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    for (size_t i = 0; result == PH_OK && admin->accounts != NULL && i < declaration->argument_count; i++) {
+        const struct ph_op_argument *row = &declaration->arguments[i];
+        const bool is_name = row->key != NULL && (row->traits & (PH_OP_PLAIN | PH_OP_SECRET)) == 0;
+        struct ph_bytes given =
+            ph_bytes_str(is_name ? json_string_value(json_object_get(arguments, row->key)) : NULL);
+        if (ph_utf8_is_ascii(given) || ph_address_canonical(given, &arena, &given, NULL) != PH_OK) {
+            continue;
+        }
+        struct ph_bytes stored = given;
+        result = ph_address_respell(admin->accounts, &stored, &arena, err);
+        if (result == PH_OK && !ph_bytes_eq(stored, given)) {
+            *out_copy = *out_copy != NULL ? *out_copy : json_deep_copy(arguments);
+            json_object_set_new(*out_copy, row->key, ph_op_string(stored));
+        }
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
+                 const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
+{
+    *out_result = NULL;
+    const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
+    if (declaration == NULL || declaration->run == NULL) {
+        return ph_fail(err, PH_EINVALID, "no such operation: %.60s", request->operation);
+    }
+    json_t *arguments = NULL;
+    int result = respell(admin, declaration, request->arguments, &arguments, err);
+    struct ph_admin_request respelled = *request;
+    respelled.arguments = arguments;
+    result = result == PH_OK
+                 ? run(admin, declaration, arguments != NULL ? &respelled : request, sink, out_result, err)
+                 : result;
+    json_decref(arguments);
     return result;
 }
 

@@ -10,6 +10,7 @@
 #include "base/periodic.h"
 #include "delivery/policy/rules.h"
 #include "store/task_row.h"
+#include "task/previews.h"
 #include "task/repair/scrub_parts.h"
 
 enum { LOOK_SECONDS = 3600 };
@@ -38,6 +39,11 @@ static bool has_retention_rules(const struct ph_admin *admin)
     return admin->accounts != NULL && ph_rules_exist(admin->accounts, PH_RULE_RETENTION);
 }
 
+static bool has_old_previews(const struct ph_admin *admin)
+{
+    return admin->mailboxes != NULL && ph_previews_are_due(admin->mailboxes);
+}
+
 static const struct duty {
     const char *operation;
     const char *arguments; /* JSON */
@@ -47,6 +53,7 @@ static const struct duty {
     {"deleted purge", "{}", ANYWHERE, has_vault},
     {"retention apply", "{}", ANYWHERE, has_retention_rules},
     {"erase", "{}", ANYWHERE, ph_erasure_is_due},
+    {"denormalize-metadata", "{}", ANYWHERE, has_old_previews},
     /* Slowly: what is wrong has been so for days. */
     {"check", "{\"repair\":true,\"scrub\":true}", ON_SQLITE, NULL},
     {"fix-pop3-inconsistencies", "{\"scrub\":true}", ON_CASSANDRA, NULL},

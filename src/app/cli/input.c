@@ -10,6 +10,7 @@
 #include "app/cli/output/terminal.h"
 #include "app/config/config.h"
 #include "base/mem.h"
+#include "base/text/small_file.h"
 #include "mailauth/key.h"
 
 enum { PASSWORD_MAX = 4096, PIECE_BYTES = 65536 };
@@ -63,7 +64,10 @@ static int prompt(const char *question, struct ph_buf *answer, struct ph_error *
 int ph_input_password(const struct ph_cli_call *call, struct ph_buf *password, struct ph_error *err)
 {
     if (ph_cli_has(call, PH_CLI_PASSWORD_STDIN)) {
-        return read_line(password, err);
+        const int result = read_line(password, err);
+        ph_text_normalize(password, PH_TEXT_KEEP_CRLF);
+        password->len -= password->len > 0 && password->ptr[password->len - 1] == '\n' ? 1 : 0;
+        return result;
     }
     int result = prompt("Password: ", password, err);
     if (result != PH_OK || call->command->content != PH_CLI_CONTENT_NEW_PASSWORD) {
@@ -127,21 +131,15 @@ static int read_message(struct ph_spool *content, struct ph_error *err)
 /* Reads a private key from PATH, or from standard input for "-". It is too small to be spooled to a file. */
 static int read_key(const char *path, struct ph_spool *content, struct ph_error *err)
 {
-    const int fd = strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "%.160s", path);
-    }
-    uint8_t pem[PH_DKIM_PEM_BYTES_MAX + 1]; /* the operation refuses what is too long */
-    size_t len = 0;
-    ssize_t got = 1;
-    while (len < sizeof pem && (got > 0 || (got < 0 && errno == EINTR))) {
-        got = read(fd, pem + len, sizeof pem - len);
-        len += got > 0 ? (size_t)got : 0;
-    }
-    const int result = got < 0 ? ph_fail_errno(err, PH_EINVALID, errno, "%.160s", path)
-                               : ph_spool_write(content, ph_bytes_of(pem, len), err);
-    ph_wipe(pem, len);
-    close(fd);
+    const struct ph_small_file file = {path, .max_bytes = (size_t)4 * PH_DKIM_PEM_BYTES_MAX,
+                                       .allows_stdin = true};
+    struct ph_buf pem;
+    int result = ph_small_file_read(&file, &pem, err);
+    /* The operation refuses what is too long. */
+    result = result == PH_OK
+                 ? ph_spool_write(content, ph_bytes_first(ph_buf_view(&pem), PH_DKIM_PEM_BYTES_MAX + 1), err)
+                 : result;
+    ph_buf_wipe(&pem);
     return result;
 }
 

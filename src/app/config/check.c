@@ -94,7 +94,12 @@ static void check_switch(struct ph_config_document *document, int node, const ch
 {
     if (ph_config_node(document, node)->type == YAML_SCALAR_NODE) {
         struct ph_bytes text = ph_config_node_text(document, node);
-        if (ph_bytes_eq(text, PH_BYTES("true")) || ph_bytes_eq(text, PH_BYTES("false"))) {
+        if (ph_bytes_has_word(PH_BYTES("true false"), text)) {
+            /* YAML also has TRUE and True. Later checks compare the text. */
+            yaml_char_t *value = ph_config_node(document, node)->data.scalar.value;
+            for (size_t i = 0; i < text.len; i++) {
+                value[i] = (yaml_char_t)ph_ascii_lower((char)value[i]);
+            }
             return;
         }
     }

@@ -19,6 +19,7 @@
 #include "app/storage/s3.h"
 #include "base/mem.h"
 #include "base/spool_encryption.h"
+#include "net/x509_file.h"
 #include "store/key/master_key.h"
 
 static void print_problems(const struct ph_cli_call *call, const struct ph_buf *problems)
@@ -120,7 +121,7 @@ static void print_settings(const struct ph_config *config)
 
 static void check_client_usage(const char *path, ph_route_warning *warn, void *ctx)
 {
-    BIO *file = path[0] == '\0' ? NULL : BIO_new_file(path, "r");
+    BIO *file = path[0] == '\0' ? NULL : ph_x509_file_open(path, NULL);
     X509 *leaf = file == NULL ? NULL : PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
     /* Without the extension, every bit is set. */
     if (leaf != NULL && (X509_get_extended_key_usage(leaf) & XKU_SSL_CLIENT) == 0) {

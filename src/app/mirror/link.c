@@ -7,7 +7,7 @@
 #include "api/api.h"
 #include "app/cli/output/terminal.h"
 #include "base/mem.h"
-#include "base/secret_file.h"
+#include "base/text/small_file.h"
 #include "http/client.h"
 
 enum {

@@ -8,6 +8,7 @@
 #include "app/server/server.h"
 #include "base/mem.h"
 #include "base/path_error.h"
+#include "base/text/small_file.h"
 #include "net/tls.h"
 
 enum { PEM_MAX_BYTES = 1024 * 1024 };
@@ -92,18 +93,12 @@ static int install(void *ctx, json_t *certificates, struct ph_error *err)
 
 static int read_member(json_t *item, const char *key, const char *path, struct ph_error *err)
 {
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return ph_fail_path(err, PH_EINVALID, errno, PH_PATH_READ, path, "%.160s", path);
-    }
-    char *text = ph_alloc(PEM_MAX_BYTES);
-    const size_t len = fread(text, 1, PEM_MAX_BYTES, file);
-    const bool is_whole = feof(file) != 0;
-    (void)fclose(file);
-    json_object_set_new(item, key, json_stringn_nocheck(text, len));
-    ph_wipe(text, len);
-    free(text);
-    return is_whole ? PH_OK : ph_fail(err, PH_EINVALID, "%.160s: unreadable, or larger than 1 MiB", path);
+    struct ph_buf text;
+    const int result = ph_small_file_read(
+        &(struct ph_small_file){path, .max_bytes = PEM_MAX_BYTES, .unreadable = PH_EINVALID}, &text, err);
+    json_object_set_new(item, key, json_stringn_nocheck(ph_buf_cstr(&text), text.len));
+    ph_buf_wipe(&text);
+    return result;
 }
 
 static int make_temporary(struct ph_server *server, struct ph_error *err)

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "base/secret_file.h"
+#include "base/text/small_file.h"
 
 enum {
     RSPAMD_MILTER_PORT = 11332,

@@ -14,10 +14,11 @@
 #include "base/mem.h"
 #include "net/client_ca.h"
 #include "net/tls.h"
+#include "net/x509_file.h"
 
 static X509 *read_leaf(const char *path, STACK_OF(X509) * behind)
 {
-    BIO *file = BIO_new_file(path, "r");
+    BIO *file = ph_x509_file_open(path, NULL);
     X509 *leaf = file == NULL ? NULL : PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
     for (X509 *next = leaf; next != NULL;) {
         next = PEM_read_bio_X509(file, NULL, NULL, NULL);

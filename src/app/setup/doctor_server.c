@@ -25,6 +25,7 @@
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/rfc3339.h"
+#include "net/x509_file.h"
 
 enum { PATIENCE_SECONDS = 5, OTHER_DESCRIPTORS = 1024 };
 
@@ -255,7 +256,7 @@ static bool is_on_disk(const struct ph_config_root *root, const X509 *shown)
 {
     bool is_there = false;
     for (unsigned i = 0; i < root->tls.certificates_count && !is_there; i++) {
-        BIO *file = BIO_new_file(root->tls.certificates[i].certificate, "r");
+        BIO *file = ph_x509_file_open(root->tls.certificates[i].certificate, NULL);
         X509 *leaf = file == NULL ? NULL : PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
         is_there = leaf == NULL || X509_cmp(leaf, shown) == 0; /* one that cannot be read is told elsewhere */
         X509_free(leaf);

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "base/plural.h"
+#include "base/text/small_file.h"
 #include "db/cassandra/cassandra.h"
 #include "db/cassandra/derived.h"
 #include "db/cassandra/finalize.h"
@@ -24,27 +25,14 @@ enum { PASSWORD_MAX = 1024, NODES_MAX = 256, SCHEMA_CHANGE_MS = 120000 };
 /* The first line of the file, the caller's to wipe and free. */
 static int read_password(const char *path, char **out_password, struct ph_error *err)
 {
-    *out_password = NULL;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return ph_fail_path(err, ph_error_class_of_errno(errno), errno, PH_PATH_READ, path,
-                            "cassandra.password_file: %.160s", path);
+    *out_password = ph_zalloc(PASSWORD_MAX + 1);
+    const int result =
+        ph_small_file_line(&(struct ph_small_file){.path = path, .key = "cassandra.password_file"},
+                           *out_password, PASSWORD_MAX + 1, err);
+    if (result != PH_OK) {
+        ph_wipe_free(out_password);
     }
-    char *line = ph_zalloc(PASSWORD_MAX + 1);
-    ssize_t len = read(fd, line, PASSWORD_MAX);
-    int number = errno;
-    close(fd);
-    if (len < 0) {
-        free(line);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, number, "cassandra.password_file: %.160s", path);
-    }
-    line[strcspn(line, "\r\n")] = '\0';
-    if (line[0] == '\0') {
-        ph_wipe_free(&line);
-        return ph_fail(err, PH_EINVALID, "cassandra.password_file: %.160s: the first line is empty", path);
-    }
-    *out_password = line;
-    return PH_OK;
+    return result;
 }
 
 static int check_readable(const char *key, const char *path, struct ph_error *err)

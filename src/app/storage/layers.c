@@ -30,6 +30,7 @@
 #include "blob/segment/store.h"
 #include "blob/spool_pool.h"
 #include "db/encryption.h"
+#include "db/optional.h"
 #include "db/restored.h"
 #include "db/separator.h"
 #include "db/sqlite/sqlite.h"
@@ -557,6 +558,10 @@ static int open_all(struct ph_layers *layers, struct ph_error *err)
     layers->audit = ph_audit_new(&(struct ph_audit_options){
         .ids = &layers->ids, .hostname = config->root->hostname, .days = config->root->audit.days});
     int result = open_database(layers, err);
+    /* All servers must give a message the same thread, so none may be of 0.2.0. */
+    if (result == PH_OK && (ph_db_traits(layers->db)->is_local || ph_db_allows_deletions(layers->db))) {
+        ph_uuid_gen_mark(&layers->ids);
+    }
     if (result == PH_OK) {
         result = ph_app_encryption_open(config, layers->db, &layers->cipher, err);
     }

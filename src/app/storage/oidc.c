@@ -3,7 +3,7 @@
 
 #include "auth/delegated.h"
 #include "base/mem.h"
-#include "base/secret_file.h"
+#include "base/text/small_file.h"
 
 enum { SECRET_MAX = 1024 };
 

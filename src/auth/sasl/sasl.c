@@ -11,6 +11,7 @@
 #include "account/accounts.h"
 #include "account/address.h"
 #include "auth/sasl/sasl_bearer.h"
+#include "base/text/spelling.h"
 #include "base/utf8.h"
 
 enum { MESSAGE_MAX = PH_SCRAM_MESSAGE_MAX, BEARER_MESSAGE_MAX = 12288 };
@@ -252,7 +253,7 @@ bool ph_sasl_same_user(struct ph_bytes a, struct ph_bytes b)
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     bool is_same = ph_address_canonical(a, &arena, &a, NULL) == PH_OK &&
-                   ph_address_canonical(b, &arena, &b, NULL) == PH_OK && ph_bytes_eq(a, b);
+                   ph_address_canonical(b, &arena, &b, NULL) == PH_OK && ph_address_eq(a, b);
     ph_arena_fini(&arena);
     return is_same;
 }

@@ -12,8 +12,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/path_error.h"
 #include "base/problems.h"
+#include "base/text/small_file.h"
 
 enum { FILE_BYTES = 16384, RELOAD_MS = 1000 };
 
@@ -53,9 +53,6 @@ static int take(struct ph_bytes value, const char *name, char *out, size_t size,
 int ph_s3_credentials_parse(struct ph_bytes text, struct ph_s3_credentials *out, struct ph_error *err)
 {
     memset(out, 0, sizeof *out);
-    if (ph_bytes_starts(text, PH_BYTES("\xEF\xBB\xBF"))) {
-        text = ph_bytes_from(text, 3);
-    }
     struct ph_bytes access = ph_bytes_trim(next_line(&text));
     struct ph_bytes secret = next_line(&text);
     struct ph_bytes token = ph_bytes_trim(next_line(&text));
@@ -75,20 +72,15 @@ int ph_s3_credentials_parse(struct ph_bytes text, struct ph_s3_credentials *out,
 
 int ph_s3_credentials_read(const char *path, struct ph_s3_credentials *out, struct ph_error *err)
 {
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return ph_fail_path(err, ph_error_class_of_errno(errno), errno, PH_PATH_READ, path,
-                            "s3.key_file: %.160s", path);
-    }
-    (void)setvbuf(file, NULL, _IONBF, 0); /* no copy of the secret stays in a buffer */
-    char *text = ph_alloc(FILE_BYTES);
-    size_t len = fread(text, 1, FILE_BYTES, file);
-    fclose(file);
+    struct ph_buf text;
     struct ph_error cause = {0};
-    int result = ph_s3_credentials_parse(ph_bytes_of(text, len), out, &cause);
-    ph_wipe(text, len);
-    free(text);
-    return result == PH_OK ? PH_OK : ph_fail(err, result, "s3.key_file: %.160s: %s", path, cause.text);
+    int result =
+        ph_small_file_read(&(struct ph_small_file){path, "s3.key_file", .max_bytes = FILE_BYTES}, &text, err);
+    if (result == PH_OK && ph_s3_credentials_parse(ph_buf_view(&text), out, &cause) != PH_OK) {
+        result = ph_fail(err, PH_EINVALID, "s3.key_file: %.160s: %s", path, cause.text);
+    }
+    ph_buf_wipe(&text);
+    return result;
 }
 
 int ph_s3_key_file_open(const char *path, const struct ph_log *log, struct ph_s3_key_file **out_file,

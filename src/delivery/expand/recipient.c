@@ -303,7 +303,8 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
         return PH_ENOTFOUND;
     }
     struct ph_bytes user;
-    int result = check_poster(x, address);
+    int result = ph_address_respell(x->accounts, &address, x->arena, x->err);
+    result = result == PH_OK ? check_poster(x, address) : result;
     if (result != PH_OK) {
         return result == PH_EDENIED ? PH_OK : result;
     }

@@ -5,6 +5,7 @@
  */
 #include "account/address.h"
 #include "account/user_name.h"
+#include "base/text/spelling.h"
 #include "delivery/filing/filing.h"
 #include "delivery/trace.h"
 
@@ -12,9 +13,9 @@
 static bool is_repeated(const struct ph_delivery *delivery, const struct ph_delivery_target *target,
                         struct ph_bytes address)
 {
-    bool is_found = ph_bytes_ieq(ph_filing_named_as(delivery, target), address);
+    bool is_found = ph_address_eq(ph_filing_named_as(delivery, target), address);
     for (unsigned i = 0; !is_found && i < target->also_named_count; i++) {
-        is_found = ph_bytes_ieq(target->also_named[i], address);
+        is_found = ph_address_eq(target->also_named[i], address);
     }
     return is_found;
 }
@@ -56,7 +57,7 @@ struct ph_bytes ph_filing_named_as(const struct ph_delivery *delivery,
 
 static bool is_own_address(const struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
 {
-    if (ph_bytes_ieq(address, user)) {
+    if (ph_address_eq(address, user)) {
         return true;
     }
     struct ph_arena arena;

@@ -16,6 +16,7 @@
 #include "base/cache.h"
 #include "base/mem.h"
 #include "base/path_error.h"
+#include "base/text/small_file.h"
 #include "delivery/delivery-private.h"
 
 enum { ENTRIES_MAX = 16384, WAYS = 4, BYTES_MAX = 128 * 1024 * 1024, PIECE_BYTES = 4096 };
@@ -54,23 +55,10 @@ struct ph_compiled_scripts {
 
 static int read_file(const char *path, struct ph_buf *out, struct ph_error *err)
 {
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return ph_fail_path(err, PH_EINVALID, errno, PH_PATH_READ, path, "cannot read the Sieve script %s",
-                            path);
-    }
-    uint8_t piece[PIECE_BYTES];
-    while (!feof(file) && !ferror(file) && !out->has_overflowed) {
-        ph_buf_append(out, piece, fread(piece, 1, sizeof piece, file));
-    }
-    int result = PH_OK;
-    if (ferror(file)) {
-        result = ph_fail_errno(err, PH_EINVALID, errno, "cannot read the Sieve script %s", path);
-    } else if (out->has_overflowed) {
-        result = ph_fail(err, PH_EINVALID, "the Sieve script %s is larger than %zu bytes", path, out->max);
-    }
-    (void)fclose(file);
-    return result;
+    const struct ph_small_file file = {path, "cannot read the Sieve script", out->max, PH_TEXT_KEEP_CRLF,
+                                       .unreadable = PH_EINVALID};
+    ph_buf_fini(out);
+    return ph_small_file_read(&file, out, err);
 }
 
 static struct ph_bytes without_suffix(const char *file_name)

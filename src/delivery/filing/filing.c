@@ -7,6 +7,7 @@
 
 #include "account/address.h"
 #include "auth/access.h"
+#include "base/text/spelling.h"
 #include "delivery/expand/former_holders.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/filing/folders.h"
@@ -72,7 +73,7 @@ static struct ph_bytes subaddress_folder(struct ph_delivery *delivery, struct ph
     struct ph_bytes local;
     struct ph_bytes domain;
     if (!options->has_subaddress_folders || options->subaddress_separator == '\0' || !input->is_only_target ||
-        ph_bytes_ieq(input->recipient, user) || !ph_address_split(input->recipient, &local, &domain)) {
+        ph_address_eq(input->recipient, user) || !ph_address_split(input->recipient, &local, &domain)) {
         return (struct ph_bytes){0};
     }
     (void)ph_local_part_unquote(local, &delivery->arena, &local);

@@ -12,6 +12,7 @@
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/defaults.h"
+#include "mailbox/tree/spelling.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/tree/uses.h"
 
@@ -103,13 +104,15 @@ static struct ph_folder_place parse_name(struct ph_folders *folders, struct ph_b
     return place;
 }
 
-static int make_canonical(struct ph_folders *folders, struct ph_bytes *name, struct ph_error *err)
+static int make_canonical(struct ph_folders *folders, struct ph_bytes owner, struct ph_bytes *name,
+                          struct ph_error *err)
 {
     struct ph_error reason = {0};
-    if (ph_mailbox_name_canonical(*name, folders->arena, name, &reason) != PH_OK) {
-        return ph_fail(err, PH_ENOTFOUND, "invalid mailbox name: %.200s", reason.text);
-    }
-    return PH_OK;
+    const int result = ph_mailbox_name_resolve(folders->deliveries->options.mailboxes, owner, *name,
+                                               folders->arena, name, &reason);
+    return result == PH_OK         ? PH_OK
+           : result == PH_EINVALID ? ph_fail(err, PH_ENOTFOUND, "invalid mailbox name: %.200s", reason.text)
+                                   : ph_fail(err, result, "%s", reason.text);
 }
 
 static int stored_name(struct ph_folders *folders, struct ph_bytes shown, struct ph_bytes *out_name,
@@ -118,7 +121,7 @@ static int stored_name(struct ph_folders *folders, struct ph_bytes shown, struct
     const struct ph_folder_place place = parse_name(folders, shown);
     *out_name = place.name;
     return ph_bytes_eq(place.owner, folders->user)
-               ? make_canonical(folders, out_name, err)
+               ? make_canonical(folders, place.owner, out_name, err)
                : ph_fail(err, PH_ENOTFOUND, "the mailbox is another user's");
 }
 
@@ -135,7 +138,7 @@ int ph_folders_find_shared(struct ph_folders *folders, struct ph_bytes shown,
     struct ph_folder_place place = parse_name(folders, shown);
     struct ph_mailbox_row row = {0};
     bool exists;
-    int result = make_canonical(folders, &place.name, err);
+    int result = make_canonical(folders, place.owner, &place.name, err);
     if (result != PH_OK) {
         return result;
     }

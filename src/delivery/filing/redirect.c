@@ -9,16 +9,17 @@
  */
 #include "account/customers.h"
 #include "account/domain_settings.h"
+#include "base/text/spelling.h"
 #include "base/utf8.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/filing/filing.h"
 #include "delivery/intake/auth_results.h"
 #include "delivery/intake/intake.h"
 #include "delivery/intake/sender.h"
-#include "delivery/newline.h"
 #include "delivery/outgoing/owner.h"
 #include "delivery/trace.h"
 #include "mailbox/user/quota.h"
+#include "mime/newline.h"
 
 enum { DEPTH_MAX = 10, PIECE_BYTES = 32768, LOOP_FIELD_BYTES = 64 };
 
@@ -36,7 +37,7 @@ static bool has_field(struct ph_bytes header, const char *name, struct ph_bytes 
     struct ph_header_field field;
     while (ph_header_next(&header, &field)) {
         if (ph_header_is(&field, ph_bytes_str(name)) &&
-            ph_bytes_eq(ph_trace_read_delivered_to(field.value), value)) {
+            ph_address_eq(ph_trace_read_delivered_to(field.value), value)) {
             return true;
         }
     }

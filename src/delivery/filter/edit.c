@@ -3,6 +3,7 @@
 #include "delivery/filter/edit.h"
 
 #include "account/address.h"
+#include "base/text/spelling.h"
 #include "delivery/delivery-private.h"
 
 enum { PIECE_BYTES = 32768 };
@@ -218,7 +219,7 @@ unsigned ph_delivery_remove_recipient(struct ph_delivery *delivery, struct ph_by
     unsigned count = 0;
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
         struct ph_delivery_recipient *recipient = &delivery->recipients[i];
-        if (!recipient->is_removed && ph_bytes_ieq(recipient->address, address)) {
+        if (!recipient->is_removed && ph_address_eq(recipient->address, address)) {
             ph_delivery_note(delivery, "discarded", recipient->address, "a filter removed the recipient");
             mark_removed(recipient);
             count++;

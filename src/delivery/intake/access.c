@@ -12,6 +12,7 @@
  * Everything else is decided as if it did not exist: the blocks of the domain and the site, sender checks, and spam forwarding.
  */
 #include "account/address.h"
+#include "base/text/spelling.h"
 #include "delivery/intake/from.h"
 #include "delivery/intake/intake.h"
 #include "delivery/policy/policy.h"
@@ -72,8 +73,12 @@ static void match_address(struct ph_delivery *delivery, struct ph_bytes address,
     struct ph_bytes local;
     struct ph_bytes domain;
     if (ph_address_canonical_in_envelope(address, arena, &address, NULL) == PH_OK) {
-        add_matches(delivery, address, identity, RANK_ADDRESS);
-        add_matches(delivery, ph_policy_base_address(address, '+', arena), identity, RANK_BASE_ADDRESS);
+        const struct ph_spellings spellings = ph_address_spellings(address, arena);
+        for (unsigned i = 0; i < spellings.count; i++) {
+            add_matches(delivery, spellings.list[i], identity, RANK_ADDRESS);
+            add_matches(delivery, ph_policy_base_address(spellings.list[i], '+', arena), identity,
+                        RANK_BASE_ADDRESS);
+        }
     }
     /* A malformed local part must not hide a blocked domain. */
     if (!ph_address_split(address, &local, &domain)) {

@@ -7,9 +7,9 @@
 
 #include "account/address.h"
 #include "base/utf8.h"
-#include "delivery/newline.h"
 #include "mime/encoded_word.h"
 #include "mime/header.h"
+#include "mime/newline.h"
 
 enum { VALUE_BYTES_MAX = 8192, LOOKUPS_MAX = 64 };
 

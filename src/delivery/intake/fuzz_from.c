@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "delivery/intake/from.h"
-#include "delivery/newline.h"
+#include "mime/newline.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,6 +3,7 @@
 #include "delivery/intake/intake.h"
 
 #include "account/domain_settings.h"
+#include "base/text/spelling.h"
 #include "delivery/filter/spam_header.h"
 #include "delivery/intake/from.h"
 #include "delivery/intake/sender.h"
@@ -30,7 +31,7 @@ int ph_delivery_check_sender(struct ph_delivery *delivery, struct ph_error *err)
     }
     delivery->is_sender_checked = true;
     delivery->verdict.is_sender_verified = !delivery->shared->options.allows_any_sender ||
-                                           ph_bytes_ieq(delivery->sender, delivery->origin.account);
+                                           ph_address_eq(delivery->sender, delivery->origin.account);
     return PH_OK;
 }
 
@@ -88,7 +89,7 @@ void ph_intake_identify(struct ph_delivery *delivery, struct ph_bytes header)
 {
     struct ph_bytes value;
     const char *from = ph_from_address(header, &delivery->arena);
-    delivery->origin.by.from = ph_bytes_ieq(ph_bytes_str(from), delivery->sender) ? NULL : from;
+    delivery->origin.by.from = ph_address_eq(ph_bytes_str(from), delivery->sender) ? NULL : from;
     if (!ph_header_find(header, PH_BYTES("Message-ID"), &value)) {
         return;
     }

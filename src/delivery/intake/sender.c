@@ -4,6 +4,7 @@
 #include "account/address.h"
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
+#include "account/user_name.h"
 #include "delivery/delivery-private.h"
 #include "delivery/intake/from.h"
 #include "delivery/policy/policy.h"
@@ -53,10 +54,12 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
         return ph_fail(err, PH_EDENIED, "the sender address is invalid");
     }
     struct ph_bytes base = ph_policy_base_address(canonical, subaddress_separator, arena);
-    if (ph_bytes_eq(canonical, user) || ph_bytes_eq(base, user)) {
-        return PH_OK;
+    int rc = ph_address_respell(accounts, &canonical, arena, err);
+    rc = rc == PH_OK ? ph_address_respell(accounts, &base, arena, err) : rc;
+    if (rc != PH_OK || ph_bytes_eq(canonical, user) || ph_bytes_eq(base, user)) {
+        return rc;
     }
-    int rc = check_isolation(accounts, user, canonical, arena, err);
+    rc = check_isolation(accounts, user, canonical, arena, err);
     if (rc != PH_OK) {
         return rc;
     }

@@ -6,15 +6,16 @@
 #include "account/address.h"
 #include "auth/auth.h"
 #include "base/mem.h"
+#include "base/text/idna.h"
 #include "base/utf8.h"
 #include "delivery/header_text.h"
 #include "delivery/intake/from.h"
 #include "delivery/intake/sender.h"
-#include "delivery/newline.h"
 #include "delivery/notice/letter.h"
 #include "delivery/notice/original.h"
 #include "delivery/policy/rules.h"
 #include "mime/encoded_word.h"
+#include "mime/newline.h"
 
 enum { BASE64_LINE_BYTES = 57, NOTICE_BYTES_MAX = 4 * 1024 * 1024, NAME_BYTES_MAX = 200, NO_TARGET = -1 };
 
@@ -53,7 +54,7 @@ void ph_notice_put_author(struct ph_buf *out, struct ph_bytes name, struct ph_by
         put_display_name(out, name);
     }
     ph_buf_byte(out, '<');
-    ph_buf_bytes(out, address);
+    ph_idna_put_address(out, address);
     ph_buf_str(out, ">\r\n");
 }
 
@@ -359,7 +360,6 @@ int ph_notice_add_notification(struct ph_delivery *delivery, unsigned index,
 
 void ph_notice_add_rejection(struct ph_delivery *delivery, unsigned index, const char *reason)
 {
-    const struct ph_bytes recipient = delivery->recipients[index].address;
     const bool is_verified =
         ph_delivery_has(delivery, PH_ORIGIN_RELAYS) || delivery->verdict.is_sender_verified;
     if (delivery->sender.len == 0 || !is_verified || !ph_delivery_may_report(delivery)) {
@@ -372,6 +372,7 @@ void ph_notice_add_rejection(struct ph_delivery *delivery, unsigned index, const
     struct ph_original original;
     struct ph_bytes local;
     struct ph_bytes domain;
+    const struct ph_bytes recipient = ph_idna_address(delivery->recipients[index].address, arena);
     const char *address = ph_arena_strdup(arena, recipient);
     const char *id = delivery->id_text;
     if (!ph_address_split(recipient, &local, &domain) || !ph_utf8_is_ascii(domain)) {
@@ -379,7 +380,8 @@ void ph_notice_add_rejection(struct ph_delivery *delivery, unsigned index, const
     }
     ph_original_read(delivery->header, arena, &original);
     ph_buf_printf(out, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <%s>\r\n",
-                  ph_arena_strdup(arena, domain), ph_arena_strdup(arena, delivery->sender));
+                  ph_arena_strdup(arena, domain),
+                  ph_arena_strdup(arena, ph_idna_address(delivery->sender, arena)));
     ph_notice_put_subject(
         out, ph_bytes_str(ph_arena_printf(arena, "Rejected: %s", ph_arena_strdup(arena, original.subject))));
     ph_buf_printf(out,

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/notice/original.h"
 
+#include "base/text/idna.h"
+#include "base/text/spelling.h"
 #include "mime/address.h"
 #include "mime/encoded_word.h"
 #include "mime/header.h"
@@ -109,7 +111,7 @@ bool ph_original_is_listed(const struct ph_listed *listed, struct ph_bytes addre
     struct ph_bytes local = ph_bytes_first(address, ph_bytes_find(address, '@'));
     struct ph_bytes domain = ph_bytes_from(address, local.len + 1);
     for (size_t i = 0; i < listed->count; i++) {
-        if (ph_bytes_ieq(listed->list[i].mailbox, local) && ph_bytes_ieq(listed->list[i].host, domain)) {
+        if (ph_address_eq(listed->list[i].mailbox, local) && ph_idna_eq(listed->list[i].host, domain)) {
             return true;
         }
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/notice/problem_digest.h"
 
+#include "base/text/idna.h"
 #include "delivery/notice/letter.h"
 #include "delivery/notice/notice.h"
 
@@ -33,8 +34,9 @@ int ph_problem_digest_send(struct ph_deliveries *deliveries, const char *to, con
     const bool is_bare = strchr(to, '@') == NULL;
     struct ph_delivery *delivery = ph_delivery_new(deliveries, &origin, PH_BYTES(""));
     struct ph_buf message = PH_BUF(SIZE_MAX / 2);
-    ph_buf_printf(&message, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <%s%s%s>\r\n", hostname, to,
-                  is_bare ? "@" : "", is_bare ? hostname : "");
+    ph_buf_printf(&message, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <", hostname);
+    ph_idna_put_address(&message, ph_bytes_str(to));
+    ph_buf_printf(&message, "%s%s>\r\n", is_bare ? "@" : "", is_bare ? hostname : "");
     ph_notice_put_subject(&message, ph_bytes_str(subject));
     ph_buf_str(&message,
                "Auto-Submitted: auto-generated\r\nX-Auto-Response-Suppress: All\r\nMIME-Version: 1.0\r\n");

@@ -2,6 +2,7 @@
 #include "delivery/notice/quota_text.h"
 
 #include "account/address.h"
+#include "base/text/idna.h"
 #include "base/utf8.h"
 #include "delivery/header_text.h"
 #include "delivery/intake/from.h"
@@ -192,7 +193,7 @@ void ph_quota_letter_put(struct ph_buf *out, const struct ph_quota_template *tem
     struct ph_buf filled = PH_BUF(SIZE_MAX);
     put_from(out, template->from, letter->hostname);
     ph_buf_str(out, "To: <");
-    ph_buf_bytes(out, letter->user);
+    ph_idna_put_address(out, letter->user);
     ph_buf_str(out, ">\r\nSubject: ");
     (void)fill(&filled,
                template->subject.len > 0 ? template->subject : PH_BYTES("Your mailbox is {percent}% full"),

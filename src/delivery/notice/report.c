@@ -3,6 +3,7 @@
  * The success report for local recipients (RFC 3461 sections 5.2.3 and 5.2.7.3, in the format of RFC 3464 and RFC 6533). It is sent
  * like a vacation reply, so a crash or an overload can lose it. The outbound runner writes all other reports.
  */
+#include "base/text/idna.h"
 #include "base/utf8.h"
 #include "delivery/notice/notice.h"
 
@@ -20,7 +21,7 @@ static bool wants_report(const struct ph_delivery *delivery, unsigned index)
            ph_delivery_recipient_result(delivery, index) == PH_OK;
 }
 
-static void put_status(struct ph_buf *out, const struct ph_delivery *delivery)
+static void put_status(struct ph_buf *out, const struct ph_delivery *delivery, struct ph_arena *arena)
 {
     ph_buf_printf(out, "Reporting-MTA: dns; %s\r\n", delivery->shared->options.hostname);
     if (delivery->outgoing.envelope_id != NULL) {
@@ -35,9 +36,9 @@ static void put_status(struct ph_buf *out, const struct ph_delivery *delivery)
         if (recipient->original != NULL) {
             ph_buf_printf(out, "Original-Recipient: %s\r\n", recipient->original);
         }
-        ph_buf_printf(out, "Final-Recipient: %s; ",
-                      ph_utf8_is_ascii(recipient->address) ? "rfc822" : "utf-8");
-        ph_buf_bytes(out, recipient->address);
+        const struct ph_bytes address = ph_idna_address(recipient->address, arena);
+        ph_buf_printf(out, "Final-Recipient: %s; ", ph_utf8_is_ascii(address) ? "rfc822" : "utf-8");
+        ph_buf_bytes(out, address);
         ph_buf_printf(out, "\r\nAction: %s\r\nStatus: 2.0.0\r\n",
                       recipient->remote_count == 0 ? "delivered" : "expanded");
     }
@@ -69,20 +70,23 @@ static void put_report(struct ph_buf *out, const struct ph_delivery *delivery, u
     struct ph_buf status = PH_BUF(out->max);
     struct ph_bytes local;
     struct ph_bytes domain;
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const struct ph_bytes sender = ph_idna_address(delivery->sender, &arena);
     /* The recipient's domain is the one that has a DKIM key. */
     if (!ph_address_split(delivery->recipients[first].address, &local, &domain) ||
-        !ph_utf8_is_ascii(domain)) {
+        ph_idna_to_ascii(domain, &arena, &domain, NULL) != PH_OK) {
         domain = ph_bytes_str(delivery->shared->options.hostname);
     }
-    put_status(&status, delivery);
+    put_status(&status, delivery, &arena);
     const char *type = ph_utf8_is_ascii(ph_buf_view(&status)) ? "delivery-status" : "global-delivery-status";
     ph_buf_printf(
         out,
         "From: Mail Delivery System <MAILER-DAEMON@%.*s>\r\nTo: <%.*s>\r\n"
         "Subject: Successful delivery report\r\nAuto-Submitted: auto-replied\r\nMIME-Version: 1.0\r\n"
         "Content-Type: multipart/report; report-type=%s;\r\n\tboundary=\"=_%s\"\r\n",
-        (int)domain.len, (const char *)domain.ptr, (int)delivery->sender.len,
-        (const char *)delivery->sender.ptr, type, delivery->id_text);
+        (int)domain.len, (const char *)domain.ptr, (int)sender.len, (const char *)sender.ptr, type,
+        delivery->id_text);
     put_part(out, delivery, "text/plain; charset=us-ascii",
              PH_BYTES("Your message was delivered to the recipients listed in the attached report.\r\n"
                       "This does not mean that it has been read.\r\n"));
@@ -93,6 +97,7 @@ static void put_report(struct ph_buf *out, const struct ph_delivery *delivery, u
              header);
     ph_buf_printf(out, "\r\n--=_%s--\r\n", delivery->id_text);
     ph_buf_fini(&status);
+    ph_arena_fini(&arena);
 }
 
 void ph_report_prepare(struct ph_delivery *delivery)

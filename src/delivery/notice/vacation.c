@@ -5,6 +5,8 @@
 
 #include "base/jobs.h"
 #include "base/mem.h"
+#include "base/text/idna.h"
+#include "base/text/spelling.h"
 #include "delivery/filing/filing.h"
 #include "delivery/intake/sender.h"
 #include "delivery/notice/letter.h"
@@ -85,7 +87,7 @@ void ph_vacations_add(struct ph_delivery *delivery, unsigned index, struct ph_by
         return;
     }
     for (size_t i = 0; i < action->vacation.addresses.count; i++) {
-        if (ph_bytes_ieq(action->vacation.addresses.items[i], delivery->sender)) {
+        if (ph_address_eq(action->vacation.addresses.items[i], delivery->sender)) {
             return; /* the user's own message */
         }
     }
@@ -191,7 +193,7 @@ static void put_letter(struct ph_buf *out, struct ph_vacation_answer *answer,
     }
     ph_notice_put_from(out, answer->deliveries, answer->user, answer->from, answer->address, &answer->arena);
     ph_buf_str(out, "To: <");
-    ph_buf_bytes(out, answer->sender);
+    ph_idna_put_address(out, answer->sender);
     ph_buf_str(out, ">\r\n");
     ph_notice_put_subject(out, subject);
     ph_buf_str(out, "Auto-Submitted: auto-replied (vacation)\r\nMIME-Version: 1.0\r\n");

@@ -7,6 +7,7 @@
  * address of an isolated domain leads stays private too: a journal of another customer lists only that address.
  */
 #include "account/domain_settings.h"
+#include "base/text/idna.h"
 #include "delivery/filing/filing.h"
 #include "delivery/header_text.h"
 #include "delivery/notice/original.h"
@@ -250,8 +251,10 @@ static void put_report(struct ph_buf *out, struct ph_delivery *delivery, const s
 {
     struct ph_original original;
     ph_original_read(delivery->header, &delivery->lookup, &original);
-    ph_buf_printf(out, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <%s>\r\nSubject: ",
-                  delivery->shared->options.hostname, address);
+    ph_buf_printf(out, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <",
+                  delivery->shared->options.hostname);
+    ph_idna_put_address(out, ph_bytes_str(address));
+    ph_buf_str(out, ">\r\nSubject: ");
     ph_header_put_text(out, original.subject, sizeof "Subject: " - 1);
     ph_buf_printf(out,
                   "\r\nAuto-Submitted: auto-generated\r\nX-Journal-Report: %s\r\nMIME-Version: 1.0\r\n"

@@ -9,13 +9,14 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/text/idna.h"
 #include "base/utf8.h"
 #include "delivery/intake/from.h"
 #include "delivery/intake/intake.h"
-#include "delivery/newline.h"
 #include "delivery/trace.h"
 #include "mime/content_value.h"
 #include "mime/date.h"
+#include "mime/newline.h"
 
 enum { PIECE_BYTES = 32768, LOOP_FIELD_BYTES = 32 };
 
@@ -179,7 +180,7 @@ static void put_header(struct ph_buf *out, const struct ph_delivery *delivery, s
     }
     if (is_ours && delivery->sender.len > 0 && !has_field(fields, "From")) {
         ph_buf_str(out, "From: <");
-        ph_buf_bytes(out, delivery->sender);
+        ph_idna_put_address(out, delivery->sender);
         if (ph_bytes_find(delivery->sender, '@') == delivery->sender.len) {
             ph_buf_printf(out, "@%s", delivery->shared->options.hostname);
         }

@@ -5,6 +5,7 @@
 #include "account/deputies.h"
 #include "account/domain_settings.h"
 #include "account/user_name.h"
+#include "base/text/spelling.h"
 
 const struct ph_setting_info ph_settings[PH_SETTING_COUNT] = {
     [PH_SETTING_SPAM] = {"spam", "file tag", .weakest = "tag"},
@@ -115,9 +116,16 @@ bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_bytes user, s
         return true;
     }
     const struct ph_scope scope = ph_scope_of(accounts, user, user, arena);
-    return ph_address_canonical_in_envelope(address, arena, &address, NULL) == PH_OK &&
-           (most_specific(accounts, PH_RULE_FORWARD_TO, &scope, address, arena).len > 0 ||
-            most_specific(accounts, PH_RULE_FORWARD_TO, &scope, ph_term_domain(address), arena).len > 0);
+    if (ph_address_canonical_in_envelope(address, arena, &address, NULL) != PH_OK) {
+        return false;
+    }
+    const struct ph_spellings spellings = ph_address_spellings(address, arena);
+    for (unsigned i = 0; i < spellings.count; i++) {
+        if (most_specific(accounts, PH_RULE_FORWARD_TO, &scope, spellings.list[i], arena).len > 0) {
+            return true;
+        }
+    }
+    return most_specific(accounts, PH_RULE_FORWARD_TO, &scope, ph_term_domain(address), arena).len > 0;
 }
 
 int ph_policy_check_grant(struct ph_accounts *accounts, const struct ph_rule *grant, struct ph_bytes user,
@@ -181,8 +189,11 @@ struct ph_rule ph_policy_match_rule(struct ph_accounts *accounts, enum ph_accoun
     const struct ph_bytes subjects[] = {address, ph_policy_base_address(address, separator, arena),
                                         ph_term_domain(address)};
     for (size_t i = 0; i < sizeof subjects / sizeof subjects[0] && rule.value.len == 0; i++) {
-        rule.subject = subjects[i];
-        rule.value = ph_rule_get(accounts, kind, subjects[i], PH_BYTES(""), arena);
+        const struct ph_spellings spellings = ph_address_spellings(subjects[i], arena);
+        for (unsigned k = 0; k < spellings.count && rule.value.len == 0; k++) {
+            rule.subject = spellings.list[k];
+            rule.value = ph_rule_get(accounts, kind, rule.subject, PH_BYTES(""), arena);
+        }
     }
     return rule;
 }

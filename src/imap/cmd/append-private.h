@@ -3,11 +3,11 @@
 #ifndef PH_IMAP_APPEND_PRIVATE_H
 #define PH_IMAP_APPEND_PRIVATE_H
 
-#include "delivery/newline.h"
 #include "imap/cmd/append.h"
 #include "imap/fetch/url_reader.h"
 #include "imap/parse/append.h"
 #include "mailbox/user/quota.h"
+#include "mime/newline.h"
 #include "mime/summary.h"
 
 enum { PH_IMAP_APPEND_MESSAGES_MAX = 1000 };

@@ -187,6 +187,21 @@ static int put_structure(struct ph_conn *conn, struct ph_imap_session *session,
     return send_memory(fetching, err);
 }
 
+struct fetched_body {
+    struct ph_conn *conn;
+    struct ph_imap_session *session;
+    struct ph_imap_fetching *fetching;
+};
+
+static int read_body(void *ctx, uint64_t offset, size_t max, struct ph_buf *out, struct ph_error *err)
+{
+    const struct fetched_body *body = ctx;
+    const int result = ph_imap_fetch_read(body->conn, body->session, body->fetching,
+                                          body->fetching->row.message.header_bytes + offset, max, err);
+    ph_buf_bytes(out, ph_buf_view(&body->fetching->memory));
+    return result;
+}
+
 /* RFC 8970: one that is not kept is made, unless the client would rather wait for it (LAZY). */
 static int put_preview(struct ph_conn *conn, struct ph_imap_session *session,
                        struct ph_imap_fetching *fetching, bool is_lazy, struct ph_error *err)
@@ -199,24 +214,17 @@ static int put_preview(struct ph_conn *conn, struct ph_imap_session *session,
         return PH_OK;
     }
     int result = ph_imap_fetch_tree(conn, session, fetching, err);
-    const struct ph_part *part = result == PH_OK ? ph_preview_part(fetching->tree) : NULL;
-    ph_buf_clear(&fetching->memory);
-    if (part != NULL) {
-        uint64_t size = part->octets < PH_PREVIEW_BODY_BYTES ? part->octets : PH_PREVIEW_BODY_BYTES;
-        result = ph_imap_fetch_read(conn, session, fetching, row->message.header_bytes + ph_part_offset(part),
-                                    size, err);
+    struct fetched_body body = {conn, session, fetching};
+    struct ph_buf preview = PH_BUF(PH_PREVIEW_OCTETS);
+    result = result == PH_OK
+                 ? ph_preview_make(fetching->tree, (struct ph_body_source){read_body, &body}, &preview, err)
+                 : result;
+    if (result == PH_OK) {
+        ph_buf_str(out, "PREVIEW ");
+        ph_imap_put_string(out, ph_buf_view(&preview));
     }
-    if (result != PH_OK) {
-        return result;
-    }
-    struct ph_buf preview = PH_BUF((size_t)4 * PH_PREVIEW_OCTETS);
-    if (part != NULL) {
-        ph_preview_put(part, ph_buf_view(&fetching->memory), &preview);
-    }
-    ph_buf_str(out, "PREVIEW ");
-    ph_imap_put_string(out, ph_buf_view(&preview));
     ph_buf_fini(&preview);
-    return PH_OK;
+    return result;
 }
 
 void ph_imap_thread_id(const struct ph_view_row *row, char out_text[PH_UUID_TEXT_LEN + 1])

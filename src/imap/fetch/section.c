@@ -89,7 +89,7 @@ static struct ph_imap_place place_of_part(const struct ph_message *message, cons
     return (struct ph_imap_place){.is_there = true,
                                   .offset = body + ph_part_offset(part),
                                   .size = part->octets,
-                                  .encoding = part->kind == PH_PART_LEAF ? part->encoding : PH_BYTES("")};
+                                  .encoding = ph_part_encoding(part)};
 }
 
 static const struct ph_imap_planned *planned_of(const struct ph_imap_fetching *fetching,

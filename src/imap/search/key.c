@@ -11,6 +11,7 @@
 #include "mime/encoded_word.h"
 #include "mime/header.h"
 #include "mime/mail_date.h"
+#include "mime/search_form.h"
 
 enum {
     DAY_MS = 24 * 3600 * 1000,
@@ -31,7 +32,7 @@ static const char *fold_text(struct ph_bytes *text, struct ph_bytes charset, str
     ph_charset_convert(&converter, *text, &utf8);
     ph_charset_finish(&converter, &utf8);
     ph_charset_close(&converter);
-    ph_fold(ph_buf_view(&utf8), &folded);
+    ph_search_needle(ph_buf_view(&utf8), &folded);
     const char *complaint =
         utf8.has_overflowed || folded.has_overflowed ? "[LIMIT] A search string is too long" : NULL;
     *text = ph_arena_bytes(arena, ph_buf_view(&folded));
@@ -154,19 +155,12 @@ static bool has_text(struct ph_bytes value, struct ph_bytes folded_needle)
 {
     struct ph_buf text = PH_BUF(FIELD_MAX);
     struct ph_buf folded = PH_BUF(FIELD_MAX);
-    ph_encoded_words_decode(value, &text);
-    ph_fold(ph_buf_view(&text), &folded);
+    ph_search_form_field(value, &text, &folded);
     bool has = folded.len >= folded_needle.len && folded.len > 0 &&
                memmem(folded.ptr, folded.len, folded_needle.ptr, folded_needle.len) != NULL;
     ph_buf_fini(&text);
     ph_buf_fini(&folded);
     return has;
-}
-
-static bool is_address_field(const struct ph_header_field *field)
-{
-    static const char names[] = "From To Cc Bcc Sender Reply-To Resent-From Resent-To Resent-Cc Resent-Bcc";
-    return ph_bytes_has_word(ph_bytes_str(names), field->name);
 }
 
 /* Tests whether a comment, white space or a quote may interrupt an address in VALUE. */
@@ -211,7 +205,7 @@ static bool addresses_have(struct ph_bytes value, struct ph_bytes folded_needle)
 static bool value_has(const struct ph_header_field *field, struct ph_bytes folded_needle)
 {
     return has_text(field->value, folded_needle) ||
-           (may_have_split_address(field->value) && is_address_field(field) &&
+           (may_have_split_address(field->value) && ph_mime_is_address_field(field->name) &&
             addresses_have(field->value, folded_needle));
 }
 

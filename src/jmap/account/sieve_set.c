@@ -75,11 +75,10 @@ static bool is_rejected(const struct setting *setting)
 static bool read_content(struct setting *setting, const char *blob_id, struct ph_bytes *out_text)
 {
     struct ph_jmap_call *call = setting->call;
-    const char *id = ph_jmap_real_id(call, blob_id);
     const size_t max = ph_scripts_limits(setting->mailboxes)->max_bytes;
     struct ph_spool content;
     ph_spool_init(&content, call->request->jmap->spool_directory, max + 1, max);
-    const int result = id == NULL ? PH_ENOTFOUND : ph_jmap_read_blob(call, id, &content);
+    const int result = ph_jmap_read_blob(call, blob_id, &content);
     struct ph_bytes text = ph_spool_view(&content);
     text = ph_bytes_starts(text, PH_BYTES("\xEF\xBB\xBF")) ? ph_bytes_from(text, 3) : text;
     *out_text = ph_arena_bytes(&setting->arena, text);

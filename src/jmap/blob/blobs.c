@@ -8,6 +8,7 @@
 #include "jmap/mailbox/folders.h"
 #include "mailbox/hidden.h"
 #include "mailbox/user/uploads.h"
+#include "mime/opening.h"
 
 enum {
     PIECE_BYTES = 64 * 1024,
@@ -77,9 +78,8 @@ static int choose_part(struct ph_jmap_call *call, struct ph_email *email, const 
         result = ph_fail(call->err, PH_ENOTFOUND, "the message has no such part");
     }
     if (result == PH_OK) {
-        struct ph_bytes encoding = part->kind == PH_PART_LEAF ? part->encoding : PH_BYTES("");
         result = ph_jmap_blob_reader_choose(reader, message.header_bytes + ph_part_offset(part), part->octets,
-                                            encoding, call->err);
+                                            ph_part_encoding(part), call->err);
     }
     ph_jmap_message_fini(&message);
     return result;
@@ -103,6 +103,7 @@ static int gather(struct ph_jmap_call *call, struct ph_jmap_blob_reader *reader)
     struct ph_spool content;
     ph_jmap_spool_init(call->request->jmap, &content);
     int result = read_all(call, reader, &content);
+    result = result == PH_OK ? ph_message_open_in_place(&content, call->err) : result;
     ph_jmap_blob_reader_fini(reader);
     ph_jmap_blob_reader_init(reader, call->request->jmap->mailboxes);
     ph_jmap_blob_reader_take(reader, &content);
@@ -127,10 +128,11 @@ int ph_jmap_open_blob(struct ph_jmap_call *call, const char *id, struct ph_jmap_
     struct ph_jmap_blob_id blob;
     struct ph_email email = {0};
     const struct ph_jmap_folders *folders;
-    if (id[0] == 's') {
+    id = ph_jmap_real_id(call, id);
+    if (id != NULL && id[0] == 's') {
         return ph_jmap_sieve_open_blob(call, id, reader);
     }
-    if (!ph_jmap_blob_id_parse(id, &blob)) {
+    if (id == NULL || !ph_jmap_blob_id_parse(id, &blob)) {
         return ph_fail(call->err, PH_ENOTFOUND, "no blob has this id");
     }
     const bool is_upload = blob.is_upload;

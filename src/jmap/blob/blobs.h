@@ -33,8 +33,8 @@ bool ph_jmap_blob_id_parse(const char *id, struct ph_jmap_blob_id *out_id);
 /* Takes "_1-2" off the front of *WAYS. False: there is none. */
 bool ph_jmap_way_next(struct ph_bytes *ways, struct ph_jmap_way *out_way);
 
-/* READER, which is new, reads the octets of ID from now on, when the call is over too. PH_ENOTFOUND: there is no such blob, or what it was in is
- * gone. */
+/* READER, which is new, reads the octets of ID from now on, when the call is over too. ID may be a creation id ("#b").
+ * PH_ENOTFOUND: there is no such blob, or what it was in is gone. */
 int ph_jmap_open_blob(struct ph_jmap_call *call, const char *id,
                       struct ph_jmap_blob_reader *reader) PH_MUST_USE;
 /* Fills CONTENT, which is empty, with the same. */

@@ -58,7 +58,6 @@ static int add_blob(struct ph_jmap_call *call, const json_t *source, struct ph_s
                     struct ph_jmap_refusal *refusal)
 {
     const char *given = json_string_value(json_object_get(source, "blobId"));
-    const char *id = given == NULL ? NULL : ph_jmap_real_id(call, given);
     struct ph_spool other;
     struct range range;
     if (given == NULL || !take_range(source, &range)) {
@@ -66,7 +65,7 @@ static int add_blob(struct ph_jmap_call *call, const json_t *source, struct ph_s
                                        "each data source must be text, base64 or a valid range of a blob");
     }
     ph_jmap_spool_init(call->request->jmap, &other);
-    int result = id == NULL ? PH_ENOTFOUND : ph_jmap_read_blob(call, id, &other);
+    int result = given == NULL ? PH_ENOTFOUND : ph_jmap_read_blob(call, given, &other);
     if (result == PH_ENOTFOUND) {
         (void)ph_jmap_refusal_add(refusal, "blobNotFound", NULL, "no such blob");
         refusal->missing_blobs = json_pack("[s]", given);

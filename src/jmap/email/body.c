@@ -7,10 +7,8 @@
 #include "jmap/blob/blobs.h"
 #include "jmap/core/budget.h"
 #include "jmap/email/header.h"
-#include "mime/charset.h"
 #include "mime/encoded_word.h"
 #include "mime/preview.h"
-#include "mime/transfer.h"
 
 enum { PIECE_BYTES = 64 * 1024, VALUE_MAX = 32 * 1024 * 1024, NAME_MAX = 64 * 1024, TAIL_BYTES = 16 };
 
@@ -84,8 +82,8 @@ static int decoded_size(struct ph_jmap_message *message, const struct ph_part *p
     uint64_t letters = part->octets - 2 * part->lines;
     int result = PH_OK;
     *out_size = part->octets;
-    if (part->kind != PH_PART_LEAF || !ph_transfer_init(&transfer, part->encoding) ||
-        transfer.kind == PH_TRANSFER_IDENTITY || part->octets == 0) {
+    if (!ph_transfer_init(&transfer, ph_part_encoding(part)) || transfer.kind == PH_TRANSFER_IDENTITY ||
+        part->octets == 0) {
         return PH_OK;
     }
     struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
@@ -332,45 +330,27 @@ static void tidy(struct ph_buf *text)
     text->len = len;
 }
 
-static bool has_replacement(struct ph_bytes text)
-{
-    return text.len > 0 && memmem(text.ptr, text.len, "\xEF\xBF\xBD", 3) != NULL;
-}
-
 static int value_of(struct ph_jmap_message *message, const struct ph_part *part, size_t max,
                     json_t **out_value)
 {
-    struct ph_transfer transfer;
-    struct ph_charset charset;
-    struct ph_bytes name = {NULL, 0};
+    struct ph_part_text content;
     struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
-    struct ph_buf octets = PH_BUF((size_t)4 * PIECE_BYTES);
     struct ph_buf text = PH_BUF(VALUE_MAX);
-    (void)ph_mime_param_get(&part->params, PH_BYTES("charset"), &name);
-    bool is_known = ph_transfer_init(&transfer, part->encoding);
-    is_known &= ph_charset_open(&charset, name) || name.len == 0;
+    ph_part_text_open(&content, part, PH_PART_SOURCE);
     size_t enough = max == 0 ? VALUE_MAX - 4 * PIECE_BYTES : max;
     int result = PH_OK;
     uint64_t at = 0;
     for (; result == PH_OK && at < part->octets && text.len <= enough; at += piece.len) {
         uint64_t left = part->octets - at;
         ph_buf_clear(&piece);
-        ph_buf_clear(&octets);
         result = ph_jmap_message_read(message, ph_part_offset(part) + at,
                                       left < PIECE_BYTES ? left : PIECE_BYTES, &piece);
-        ph_transfer_feed(&transfer, ph_buf_view(&piece), &octets);
-        ph_charset_convert(&charset, ph_buf_view(&octets), &text);
+        ph_part_text_feed(&content, ph_buf_view(&piece), piece.len == left, &text);
     }
     bool is_cut = at < part->octets;
-    if (!is_cut) {
-        ph_buf_clear(&octets);
-        ph_transfer_finish(&transfer, &octets);
-        ph_charset_convert(&charset, ph_buf_view(&octets), &text);
-        ph_charset_finish(&charset, &text);
-    }
-    ph_charset_close(&charset);
+    bool has_problem = !content.is_known || content.charset.has_faults;
+    ph_part_text_close(&content);
     tidy(&text);
-    bool has_problem = !is_known || has_replacement(ph_buf_view(&text));
     if (max > 0 && text.len > max) {
         text.len = fitting(ph_buf_view(&text), max, ph_part_is(part, PH_BYTES("text"), PH_BYTES("html")));
         is_cut = true;
@@ -378,7 +358,6 @@ static int value_of(struct ph_jmap_message *message, const struct ph_part *part,
     *out_value = json_pack("{s:o, s:b, s:b}", "value", ph_jmap_text(ph_buf_view(&text)), "isEncodingProblem",
                            has_problem, "isTruncated", is_cut);
     ph_buf_fini(&piece);
-    ph_buf_fini(&octets);
     ph_buf_fini(&text);
     return result;
 }
@@ -425,23 +404,22 @@ int ph_jmap_body_values(struct ph_jmap_message *message, const struct ph_part *r
     return result;
 }
 
+static int read_body(void *ctx, uint64_t offset, size_t max, struct ph_buf *out, struct ph_error *err)
+{
+    (void)err; /* the call's */
+    return ph_jmap_message_read(ctx, offset, max, out);
+}
+
 int ph_jmap_preview(struct ph_jmap_message *message, const struct ph_part *root, json_t **out_preview)
 {
     if (message->email != NULL && message->email->row.preview.ptr != NULL) {
         *out_preview = ph_jmap_text(message->email->row.preview);
         return PH_OK;
     }
-    const struct ph_part *part = ph_preview_part(root);
-    struct ph_buf content = PH_BUF((size_t)4 * PIECE_BYTES);
-    struct ph_buf preview = PH_BUF((size_t)4 * PH_PREVIEW_OCTETS);
-    int result = PH_OK;
-    if (part != NULL) {
-        uint64_t size = part->octets < PH_PREVIEW_BODY_BYTES ? part->octets : PH_PREVIEW_BODY_BYTES;
-        result = ph_jmap_message_read(message, ph_part_offset(part), size, &content);
-        ph_preview_put(part, ph_buf_view(&content), &preview);
-    }
+    struct ph_buf preview = PH_BUF(PH_PREVIEW_OCTETS);
+    const int result =
+        ph_preview_make(root, (struct ph_body_source){read_body, message}, &preview, message->call->err);
     *out_preview = ph_jmap_text(ph_buf_view(&preview));
-    ph_buf_fini(&content);
     ph_buf_fini(&preview);
     return result;
 }

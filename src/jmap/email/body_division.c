@@ -72,13 +72,15 @@ static void divide(struct dividing *dividing, const struct ph_part *first, struc
     bool is_related = ph_bytes_ieq(multipart, PH_BYTES("related"));
     size_t text_before = text == NULL ? 0 : text->count;
     size_t html_before = html == NULL ? 0 : html->count;
+    const struct ph_part *start =
+        first != NULL && first->parent != NULL ? ph_part_related_root(first->parent) : NULL;
     for (const struct ph_part *part = first; part != NULL; part = part->next) {
         if (part->kind == PH_PART_MULTIPART) {
             divide(dividing, part->children, part->subtype,
                    in_alternative || ph_bytes_ieq(part->subtype, PH_BYTES("alternative")), html, text);
             continue;
         }
-        if (!is_inline(part, part == first, is_related)) {
+        if (!is_inline(part, part == (start != NULL ? start : first), is_related)) {
             add(dividing->arena, dividing->attachments, part);
             continue;
         }
@@ -125,7 +127,12 @@ void ph_jmap_divide_body(const struct ph_part *root, struct ph_arena *arena, str
 bool ph_jmap_has_attachment(const struct ph_jmap_body *body)
 {
     for (size_t i = 0; i < body->attachments.count; i++) {
-        if (!ph_bytes_ieq(body->attachments.list[i]->disposition, PH_BYTES("inline"))) {
+        const struct ph_part *part = body->attachments.list[i];
+        /* Apple Mail sends documents as inline parts, which no body shows. */
+        const bool is_document =
+            !is_media(part) && has_name(part) &&
+            !(part->parent != NULL && ph_bytes_ieq(part->parent->subtype, PH_BYTES("related")));
+        if (!ph_bytes_ieq(part->disposition, PH_BYTES("inline")) || is_document) {
             return true;
         }
     }

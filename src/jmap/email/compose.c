@@ -5,11 +5,12 @@
 
 #include "account/user_name.h"
 #include "base/json.h"
+#include "base/text/idna.h"
 #include "base/utf8.h"
-#include "delivery/newline.h"
 #include "jmap/blob/blobs.h"
 #include "jmap/email/header.h"
 #include "mime/date.h"
+#include "mime/newline.h"
 #include "mime/quoted_printable.h"
 
 enum { HEADER_MAX = 1024 * 1024, LINE_BYTES = 57, DEPTH_MAX = 20, TEXT_LINE_MAX = 900 };
@@ -222,23 +223,31 @@ static int put_part(struct composing *composing, const json_t *part, unsigned de
 
 /* ---- The whole ---- */
 
-/* Alternatives, with what is attached around them. */
-static json_t *structure_of(const json_t *text, const json_t *html, const json_t *attachments)
+/* Tests for a part that HTML shows by its Content-ID. */
+static bool is_embedded(const json_t *attachment)
 {
-    json_t *body = text != NULL && html != NULL
-                       ? json_pack("{s:s, s:[O, O]}", "type", "multipart/alternative", "subParts", text, html)
-                   : text != NULL ? json_incref((json_t *)(uintptr_t)text)
-                   : html != NULL ? json_incref((json_t *)(uintptr_t)html)
-                                  : NULL;
-    if (json_array_size(attachments) == 0) {
-        return body;
+    return ph_json_text(attachment, "cid") != NULL &&
+           ph_bytes_ieq(ph_bytes_str(ph_json_text(attachment, "disposition")), PH_BYTES("inline"));
+}
+
+/* Takes over PARTS. Returns a single part as itself, and NULL for none. */
+static json_t *multipart_of(const char *type, json_t *parts)
+{
+    if (json_array_size(parts) > 1) {
+        return json_pack("{s:s, s:o}", "type", type, "subParts", parts);
     }
+    json_t *only = json_incref(json_array_get(parts, 0));
+    json_decref(parts);
+    return only;
+}
+
+/* Alternatives, with what is attached around them. The images of the HTML are in a multipart/related with it (RFC 2557). */
+static json_t *structure_of(json_t *text, json_t *html, const json_t *attachments)
+{
+    json_t *related = json_pack("[O*]", html);
     json_t *parts = json_array();
     size_t index;
     json_t *attachment;
-    if (body != NULL) {
-        json_array_append_new(parts, body);
-    }
     json_array_foreach(attachments, index, attachment)
     {
         json_t *one = json_copy(attachment);
@@ -249,7 +258,16 @@ static json_t *structure_of(const json_t *text, const json_t *html, const json_t
             ph_jmap_part_field(one, PH_BYTES("Content-Disposition")) == NULL) {
             json_object_set_new(one, "disposition", json_string("attachment"));
         }
-        json_array_append_new(parts, one);
+        json_array_append_new(html != NULL && is_embedded(one) ? related : parts, one);
+    }
+    json_t *body = multipart_of("multipart/alternative",
+                                json_pack("[O*, o*]", text, multipart_of("multipart/related", related)));
+    if (json_array_size(parts) == 0) {
+        json_decref(parts);
+        return body;
+    }
+    if (body != NULL) {
+        json_array_insert_new(parts, 0, body);
     }
     return json_pack("{s:s, s:o}", "type", "multipart/mixed", "subParts", parts);
 }
@@ -349,11 +367,11 @@ static int put_header(struct composing *composing, const json_t *root)
     if (is_missing(seen, root, "message-id")) {
         struct ph_uuid id = ph_uuid_gen_next(composing->supply->ids);
         const struct ph_jmap_request *request = composing->call->request;
-        struct ph_bytes user =
-            ph_user_address(request->jmap->accounts, request->access.user, &composing->call->arena);
+        struct ph_arena *arena = &composing->call->arena;
+        struct ph_bytes user = ph_user_address(request->jmap->accounts, request->access.user, arena);
         char text[PH_UUID_TEXT_LEN + 1];
         ph_jmap_uuid(&id, text);
-        struct ph_bytes domain = ph_bytes_from(user, ph_bytes_find(user, '@'));
+        struct ph_bytes domain = ph_idna_address(ph_bytes_from(user, ph_bytes_find(user, '@')), arena);
         domain = domain.len > 0 ? domain : PH_BYTES("@localhost");
         ph_buf_printf(&out, "Message-ID: <%s%.*s>\r\n", text, (int)domain.len, (const char *)domain.ptr);
     }

@@ -2,6 +2,7 @@
 #include "base/date_split.h"
 #include "base/json.h"
 #include "base/rfc3339.h"
+#include "base/text/idna.h"
 #include "base/utf8.h"
 #include "delivery/header_text.h"
 #include "http/uri.h"
@@ -120,14 +121,18 @@ static bool put_address(struct ph_buf *out, const json_t *address)
         !(name == NULL || json_is_null(name) || json_is_string(name))) {
         return false;
     }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const struct ph_bytes written = ph_idna_address(ph_json_bytes_of(email), &arena);
     if (json_string_length(name) > 0) {
         put_phrase(out, ph_json_bytes_of(name));
         ph_buf_str(out, " <");
-        ph_buf_bytes(out, ph_json_bytes_of(email));
+        ph_buf_bytes(out, written);
         ph_buf_byte(out, '>');
     } else {
-        ph_buf_bytes(out, ph_json_bytes_of(email));
+        ph_buf_bytes(out, written);
     }
+    ph_arena_fini(&arena);
     return true;
 }
 

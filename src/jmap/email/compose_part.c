@@ -159,6 +159,11 @@ static bool put_type(struct ph_jmap_part_header *header, struct ph_buf *out)
     }
     if (header->boundary != NULL) {
         ph_jmap_put_parameter(out, "boundary", ph_bytes_str(header->boundary));
+        const char *root = ph_json_text(json_array_get(json_object_get(header->part, "subParts"), 0), "type");
+        if (strcmp(header->type, "multipart/related") == 0 && root != NULL &&
+            !has_param(&params, PH_BYTES("type"))) {
+            ph_jmap_put_parameter(out, "type", ph_bytes_str(root)); /* RFC 2387 section 3.1 */
+        }
     } else if (!is_utf8 && !has_charset && charset != NULL) {
         ph_jmap_put_parameter(out, "charset", ph_bytes_str(charset));
     }

@@ -3,6 +3,7 @@
 #include "jmap/core/budget.h"
 #include "jmap/email/email.h"
 #include "jmap/methods.h"
+#include "mime/opening.h"
 
 #define HEADER_PROPERTIES "messageId inReplyTo references sender from to cc bcc replyTo subject sentAt "
 #define BODY_PROPERTIES "hasAttachment preview bodyValues textBody htmlBody attachments"
@@ -164,6 +165,8 @@ static int parse_one(struct getting *getting, const char *id, json_t *parsed, js
     json_t *object = NULL;
     ph_jmap_spool_init(call->request->jmap, &content);
     int result = ph_jmap_read_blob(call, id, &content);
+    const json_int_t size = (json_int_t)content.size;
+    result = result == PH_OK ? ph_message_open_in_place(&content, call->err) : result;
     uint8_t start[8192];
     size_t len = content.size < sizeof start ? (size_t)content.size : sizeof start;
     if (result == PH_OK && len > 0) {
@@ -178,9 +181,11 @@ static int parse_one(struct getting *getting, const char *id, json_t *parsed, js
     } else if (result == PH_OK) {
         struct ph_jmap_message message;
         ph_jmap_message_init(&message, call, NULL, &content);
-        result = ph_jmap_email_object(&message, id, getting->names, &getting->request, &object);
+        result = ph_jmap_email_object(&message, ph_jmap_real_id(call, id), getting->names, &getting->request,
+                                      &object);
         ph_jmap_message_fini(&message);
         if (result == PH_OK) {
+            (void)json_integer_set(json_object_get(object, "size"), size);
             json_object_set_new(parsed, id, object);
         }
     }

@@ -1,32 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Email/import (RFC 8621 section 4.8): uploaded messages. Lines that end in LF alone are made CRLF, as everywhere where mail comes in. */
-#include "delivery/newline.h"
 #include "jmap/blob/blobs.h"
 #include "jmap/core/budget.h"
 #include "jmap/email/email.h"
 #include "jmap/email/write.h"
 #include "jmap/methods.h"
 #include "jmap/state/state.h"
+#include "mime/mail_date.h"
+#include "mime/opening.h"
 
-static int convert(struct ph_spool *from, struct ph_spool *to, struct ph_error *err)
+static int write_lines(void *ctx, struct ph_bytes lines, struct ph_error *err)
 {
-    struct ph_newline newline = {0};
-    uint8_t piece[16 * 1024];
-    struct ph_buf lines = PH_BUF(3 * sizeof piece);
-    int result = PH_OK;
-    for (uint64_t at = 0; result == PH_OK && at < from->size;) {
-        size_t len = from->size - at < sizeof piece ? (size_t)(from->size - at) : sizeof piece;
-        result = ph_spool_read(from, at, piece, len, err);
-        if (result == PH_OK && ph_bytes_find(ph_bytes_of(piece, len), '\0') < len) {
-            result = ph_fail(err, PH_EINVALID, "the message contains a NUL byte");
-        }
-        ph_buf_clear(&lines);
-        ph_newline_convert(&newline, ph_bytes_of(piece, len), &lines);
-        result = result == PH_OK ? ph_spool_write(to, ph_buf_view(&lines), err) : result;
-        at += len;
-    }
-    ph_buf_fini(&lines);
-    return result;
+    return ph_bytes_find(lines, '\0') < lines.len
+               ? ph_fail(err, PH_EINVALID, "the message contains a NUL byte")
+               : ph_spool_write(ctx, lines, err);
 }
 
 static int import(struct ph_jmap_call *call, const json_t *record, struct ph_uuid *out_id,
@@ -53,13 +40,15 @@ static int import(struct ph_jmap_call *call, const json_t *record, struct ph_uui
     }
     result = ph_jmap_refusal_check(refusal, result);
     if (result == PH_OK) {
-        result = convert(&content, &lines, call->err);
+        result = ph_message_open_spool(&content, 0, PH_OPEN_TO_STORE, write_lines, &lines, call->err);
         if (result == PH_EINVALID || (result == PH_OK && lines.size == 0)) {
             result =
                 ph_jmap_refusal_add(refusal, "invalidEmail", "blobId", "the blob is not a valid message");
         }
     }
     if (result == PH_OK) {
+        placing.has_received =
+            placing.has_received || ph_message_date(&lines, PH_DATE_RECEIVED, &placing.received_ms);
         result = ph_jmap_place(call, &placing, &lines, out_id);
     }
     ph_spool_fini(&content);

@@ -2,7 +2,6 @@
 #include "jmap/email/text_match.h"
 
 #include "mailbox/fts/message_text.h"
-#include "mime/encoded_word.h"
 
 enum { TEXT_MAX = 1024 * 1024 };
 
@@ -23,7 +22,7 @@ size_t ph_jmap_words(const char *text, struct ph_arena *arena, struct ph_bytes o
             ph_buf_byte(&word, (uint8_t)text[at++]);
         }
         at++;
-        ph_fold(ph_buf_view(&word), &folded);
+        ph_search_needle(ph_buf_view(&word), &folded);
         if (folded.len > 0) {
             out_words[count++] = ph_arena_bytes(arena, ph_buf_view(&folded));
         }
@@ -42,8 +41,7 @@ static bool has(struct ph_bytes folded, struct ph_bytes word)
 static void put_folded(struct ph_bytes value, struct ph_buf *out)
 {
     struct ph_buf text = PH_BUF(TEXT_MAX);
-    ph_encoded_words_decode(value, &text);
-    ph_fold(ph_buf_view(&text), out);
+    ph_search_form_field(value, &text, out);
     ph_buf_fini(&text);
 }
 

@@ -9,7 +9,7 @@
 
 enum { PH_JMAP_WORDS_MAX = 32 };
 
-/* Folded (mime/fold.h), ARENA's; the first PH_JMAP_WORDS_MAX. Returns how many. */
+/* In the form of mime/search_form.h, ARENA's; the first PH_JMAP_WORDS_MAX. Returns how many. */
 size_t ph_jmap_words(const char *text, struct ph_arena *arena, struct ph_bytes out_words[PH_JMAP_WORDS_MAX]);
 
 /* Whether a field NAME has all words of TEXT; TEXT NULL: whether there is such a field. */

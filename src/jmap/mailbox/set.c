@@ -5,6 +5,7 @@
  */
 #include <stdio.h>
 
+#include "base/text/spelling.h"
 #include "jmap/core/accounts.h"
 #include "jmap/core/budget.h"
 #include "jmap/core/refusal.h"
@@ -271,6 +272,9 @@ static enum outcome create(struct ph_jmap_call *call, const char *creation_id, c
         const struct ph_jmap_folder *folder = ph_jmap_find_folder(folders, id);
         json_object_set_new(made, "sortOrder", json_integer(folder == NULL ? 0 : ph_jmap_sort_order(folder)));
         json_object_set_new(made, "myRights", folder == NULL ? json_null() : ph_jmap_mailbox_rights(folder));
+        if (folder != NULL && !ph_bytes_eq(folder->name, ph_bytes_str(wish.name))) {
+            json_object_set_new(made, "name", ph_jmap_text(folder->name)); /* normalized */
+        }
     }
     json_object_set_new(made, "isSubscribed", json_boolean(wish.is_subscribed));
     ph_jmap_set_done(call, "created", creation_id, made);
@@ -349,7 +353,10 @@ static enum outcome update(struct ph_jmap_call *call, const char *id, const json
     if (result != PH_OK) {
         return refuse_name(call, result, name, refusal);
     }
-    ph_jmap_set_done(call, "updated", id, json_null());
+    const struct ph_bytes normal = ph_unicode_nfc(ph_bytes_str(wish.name), &call->arena);
+    const bool is_normalized = !keeps_name && !ph_bytes_eq(normal, ph_bytes_str(wish.name));
+    ph_jmap_set_done(call, "updated", id,
+                     is_normalized ? json_pack("{s:o}", "name", ph_jmap_text(normal)) : json_null());
     return DONE;
 }
 
@@ -431,12 +438,82 @@ static void report(struct ph_jmap_call *call, const char *where, const char *id,
     }
 }
 
+/* Renames the mailbox ID, and its subscriptions, to TO, or without TO to a name that is free. Sets *OUT_FORMER and *OUT_LEVEL. */
+static int set_aside(struct ph_jmap_call *call, const char *id, struct ph_bytes to,
+                     struct ph_bytes *out_former, json_t **out_level)
+{
+    struct ph_jmap_request *request = call->request;
+    const struct ph_jmap_folders *folders;
+    int result = ph_jmap_read_folders(call, &folders);
+    const struct ph_jmap_folder *folder = result == PH_OK ? ph_jmap_find_folder(folders, id) : NULL;
+    if (folder == NULL) {
+        return PH_ENOTFOUND;
+    }
+    *out_former = ph_arena_bytes(&call->arena, folder->mailbox->name);
+    *out_level = ph_jmap_text(folder->name);
+    to = to.len > 0 ? to
+                    : ph_bytes_str(ph_arena_printf(&call->arena, "%s (%.8s)",
+                                                   ph_arena_strdup(&call->arena, *out_former), id));
+    result = ph_mailbox_rename(request->jmap->mailboxes, &request->access, request->owner, *out_former, to,
+                               call->err);
+    result = result == PH_OK ? move_subscriptions(call, folders, *out_former, to) : result;
+    ph_jmap_forget_folders(request);
+    return result;
+}
+
+static bool update_and_remove(struct ph_jmap_call *call, const char *id, const json_t *record, json_t *left)
+{
+    struct refusal refusal = {0};
+    const bool is_done = update(call, id, record, &refusal) == DONE;
+    if (!is_done) {
+        report(call, "notUpdated", id, &refusal);
+    }
+    json_object_del(left, id);
+    return is_done;
+}
+
+/* HOLDERS has, for some updates in LEFT, the mailbox that has the wanted name. Where those form a cycle, as when two mailboxes swap
+ * names, the final state is valid (RFC 8620 section 5.3). Returns whether it found one and has carried it out. */
+static bool update_cycle(struct ph_jmap_call *call, json_t *left, json_t *holders)
+{
+    const size_t max = json_object_size(holders);
+    const char **cycle = ph_arena_alloc(&call->arena, (max + 1) * sizeof *cycle);
+    const char *id = json_object_iter_key(json_object_iter(holders));
+    for (size_t i = 0; id != NULL && i < max; i++) {
+        id = json_string_value(json_object_get(holders, id));
+    }
+    size_t count = 0;
+    for (const char *at = id; at != NULL && count < max && (count == 0 || strcmp(at, id) != 0);
+         at = json_string_value(json_object_get(holders, at))) {
+        cycle[count++] = at;
+    }
+    struct ph_bytes former = {0};
+    json_t *level = NULL;
+    const bool is_aside = count > 1 && set_aside(call, id, PH_BYTES(""), &former, &level) == PH_OK;
+    if (is_aside) {
+        json_t *record = json_pack("{s:O}", "name", level);
+        json_object_update(record, json_object_get(left, id));
+        while (--count > 0) {
+            (void)update_and_remove(call, cycle[count], json_object_get(left, cycle[count]), left);
+        }
+        if (!update_and_remove(call, id, record, left)) {
+            json_decref(level);
+            level = NULL;
+            (void)set_aside(call, id, former, &(struct ph_bytes){0}, &level);
+        }
+        json_decref(record);
+    }
+    json_decref(level);
+    return is_aside;
+}
+
 static void do_all(struct ph_jmap_call *call, enum what what, json_t *records, bool with_emails)
 {
     static const char *const places[] = {"notCreated", "notUpdated", "notDestroyed"};
     json_t *left = json_copy(records);
     for (bool has_moved = true; has_moved;) {
         has_moved = false;
+        json_t *holders = json_object();
         void *next;
         const char *id;
         json_t *record;
@@ -444,6 +521,11 @@ static void do_all(struct ph_jmap_call *call, enum what what, json_t *records, b
         {
             struct refusal refusal = {0};
             enum outcome outcome = do_one(call, what, id, record, with_emails, &refusal);
+            if (what == UPDATE && refusal.existing_id != NULL && strcmp(refusal.existing_id, id) != 0 &&
+                json_object_get(left, refusal.existing_id) != NULL) {
+                json_object_set_new(holders, id, json_string(refusal.existing_id));
+                outcome = WAITS;
+            }
             if (outcome == REFUSED) {
                 report(call, places[what], id, &refusal);
             }
@@ -452,6 +534,8 @@ static void do_all(struct ph_jmap_call *call, enum what what, json_t *records, b
                 json_object_del(left, id);
             }
         }
+        has_moved = has_moved || update_cycle(call, left, holders);
+        json_decref(holders);
     }
     const char *id;
     json_t *record;

@@ -357,7 +357,7 @@ static int finish(struct reader *reader, struct ph_bytes rest, struct ph_error *
                : ph_fail(err, PH_EINVALID, "date_range needs a begin and an end in Unix seconds");
 }
 
-int ph_feedback_parse_dmarc(struct ph_bytes xml, struct ph_feedback *report, struct ph_error *err)
+static int parse(struct ph_bytes xml, struct ph_feedback *report, struct ph_error *err)
 {
     /* The encoding overrides the document's declaration. */
     struct reader reader = {
@@ -376,5 +376,40 @@ int ph_feedback_parse_dmarc(struct ph_bytes xml, struct ph_feedback *report, str
     }
     ph_buf_fini(&reader.text);
     XML_ParserFree(reader.parser);
+    return result;
+}
+
+/* Copies XML, and escapes the "<" of what looks like <name@domain>. */
+static void escape_addresses(struct ph_bytes xml, struct ph_buf *out)
+{
+    while (xml.len > 0) {
+        const struct ph_bytes text = ph_bytes_first(xml, ph_bytes_find(xml, '<'));
+        ph_buf_bytes(out, text);
+        xml = ph_bytes_from(xml, text.len);
+        size_t end = 1;
+        while (end < xml.len && xml.ptr[end] > ' ' && strchr("<>@", xml.ptr[end]) == NULL) {
+            end++;
+        }
+        const bool is_address = end < xml.len && xml.ptr[end] == '@' && xml.ptr[1] != '!';
+        ph_buf_bytes(out, is_address ? PH_BYTES("&lt;") : ph_bytes_first(xml, 1));
+        xml = ph_bytes_from(xml, 1);
+    }
+}
+
+int ph_feedback_parse_dmarc(struct ph_bytes xml, struct ph_feedback *report, struct ph_error *err)
+{
+    const char *domain = report->domain;
+    int result = parse(xml, report, err);
+    struct ph_buf escaped = PH_BUF(SIZE_MAX);
+    /* Some reporters do not escape the address in their `email` element. */
+    if (result == PH_EINVALID) {
+        escape_addresses(xml, &escaped);
+    }
+    if (escaped.len > xml.len) {
+        ph_feedback_fini(report);
+        ph_feedback_init(report, domain);
+        result = parse(ph_buf_view(&escaped), report, err);
+    }
+    ph_buf_fini(&escaped);
     return result;
 }

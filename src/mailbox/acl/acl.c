@@ -7,6 +7,7 @@
 #include "account/deputies.h"
 #include "account/domain_settings.h"
 #include "account/mapping/groups.h"
+#include "account/user_name.h"
 #include "base/mem.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/acl/shares.h"
@@ -15,6 +16,7 @@
 #include "mailbox/notify/notifier.h"
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/manage.h"
+#include "mailbox/tree/spelling.h"
 #include "mailbox/view/views.h"
 #include "store/account/user.h"
 #include "store/mailbox/acl.h"
@@ -90,7 +92,7 @@ static int find(struct ph_mailboxes *mailboxes, const struct ph_access *access, 
 {
     struct ph_bytes canonical;
     bool exists;
-    int result = ph_mailbox_name_canonical(name, arena, &canonical, err);
+    int result = ph_mailbox_name_resolve(mailboxes, user, name, arena, &canonical, err);
     return result == PH_OK
                ? ph_rights_find_now(mailboxes, access, user, canonical, rights, out_row, &exists, err)
                : result;
@@ -285,6 +287,9 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
     }
     if (result == PH_OK) {
         result = ph_acl_identifier(identifier, user, &arena, &setting.identifier, err);
+    }
+    if (result == PH_OK && mailboxes->accounts != NULL) {
+        result = ph_address_respell(mailboxes->accounts, &setting.identifier, &arena, err);
     }
     if (result == PH_OK) {
         bool gives = how != PH_ACL_REMOVE && rights != 0;

@@ -54,7 +54,7 @@ static int put_content(struct ph_mailboxes *mailboxes, struct ph_spool *spool, s
                        struct ph_plan *plan, struct ph_error *err)
 {
     const uint64_t header_bytes = row->body_start_octet;
-    row->message_id = ph_uuid_gen_next(mailboxes->ids);
+    row->message_id = ph_uuid_gen_like(mailboxes->ids, &row->message_id);
     struct ph_blob_item items[2] = {
         {.kind = PH_BLOB_HEADER,
          .content = {.spool = spool, .length = header_bytes},

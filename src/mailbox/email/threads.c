@@ -19,23 +19,6 @@
 
 enum { SUBJECT_MAX = 64 * 1024, GAP_MAX = 8, RUNS_MAX = 64, NAMES_MAX = 512, FIRST_KNOWN = 512 };
 
-/* What programs of other languages write for "Re:" and "Fwd:". RFC 5256 knows only those two, and IMAP keeps to it. */
-static struct ph_bytes without_prefixes(struct ph_bytes folded)
-{
-    static const char *const prefixes[] = {"re:", "fwd:", "fw:",  "aw:", "antw:", "wg:",  "sv:",  "vs:",
-                                           "vl:", "tr:",  "rif:", "r:",  "i:",    "res:", "enc:", "odp:"};
-    for (bool is_done = false; !is_done;) {
-        is_done = true;
-        for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-            if (ph_bytes_starts(folded, ph_bytes_str(prefixes[i]))) {
-                folded = ph_bytes_trim(ph_bytes_from(folded, strlen(prefixes[i])));
-                is_done = false;
-            }
-        }
-    }
-    return folded;
-}
-
 enum { REFERENCES, IN_REPLY_TO, MESSAGE_ID, SUBJECT, THREAD_FIELDS };
 
 /* Finds the first field of each name in one pass. VALUES starts zeroed. */
@@ -74,8 +57,8 @@ struct ph_uuid ph_thread_id(struct ph_bytes fields, const struct ph_uuid *messag
     if (ancestor.len == 0) {
         ancestor = ph_bytes_of(message->b, sizeof message->b); /* nobody can refer to it */
     }
-    struct ph_uuid thread =
-        ph_uuid_from_name(PH_BYTES("thread"), ancestor, without_prefixes(ph_buf_view(&folded)));
+    const struct ph_bytes topic = ph_thread_topic(ph_buf_view(&folded), ph_uuid_is_marked(message));
+    struct ph_uuid thread = ph_uuid_from_name(PH_BYTES("thread"), ancestor, topic);
     ph_buf_fini(&subject);
     ph_buf_fini(&folded);
     ph_arena_fini(&arena);

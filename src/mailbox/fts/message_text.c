@@ -1,27 +1,49 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/fts/message_text.h"
 
-#include "mime/encoded_word.h"
-#include "mime/header.h"
-#include "mime/raw_text.h"
+#include <stdlib.h>
 
-enum { PIECE_BYTES = 16 * 1024, KEPT_BYTES = 256 * 1024 };
+#include "base/mem.h"
+#include "mime/encoded_word.h"
+#include "mime/opening.h"
+#include "mime/raw_text.h"
+#include "mime/summary.h"
+
+enum {
+    PIECE_BYTES = 16 * 1024,
+    KEPT_BYTES = 256 * 1024,
+    LINKS_BYTES = 256 * 1024,             /* collected before they interrupt their part */
+    ATTACHED_BYTES_MAX = 4 * 1024 * 1024, /* read of a message that must be decoded; its text comes first */
+    ATTACHED_DEPTH_MAX = 3,
+};
+
+/* An attached message whose parts the stored structure does not have. */
+struct ph_attached_text {
+    struct ph_buf bytes;
+    struct ph_summary summary;
+    struct ph_message_text text;
+};
 
 void ph_message_text_init(struct ph_message_text *text, struct ph_mailboxes *mailboxes)
 {
     *text = (struct ph_message_text){.mailboxes = mailboxes};
-    /* A converter makes three octets of one, and folding up to eighteen. */
     ph_buf_init(&text->raw, PH_MESSAGE_TEXT_HEADER_MAX + (size_t)PIECE_BYTES);
     ph_buf_init(&text->decoded, PH_MESSAGE_TEXT_HEADER_MAX);
-    ph_buf_init(&text->text, (size_t)8 * PIECE_BYTES);
-    ph_buf_init(&text->plain, (size_t)8 * PIECE_BYTES);
-    ph_buf_init(&text->folded, (size_t)18 * 8 * PIECE_BYTES);
+    ph_buf_init(&text->links, (size_t)2 * LINKS_BYTES);
+    ph_buf_init(&text->folded, (size_t)18 * 2 * LINKS_BYTES);
 }
 
 static void end_content(struct ph_message_text *text)
 {
     if (text->state == PH_TEXT_CONTENT) {
-        ph_charset_close(&text->charset);
+        ph_part_text_close(&text->content);
+    }
+    if (text->attached != NULL) {
+        ph_message_text_fini(&text->attached->text);
+        ph_summary_fini(&text->attached->summary);
+        ph_buf_fini(&text->attached->bytes);
+        free(text->attached);
+        text->attached = NULL;
     }
     text->state = PH_TEXT_NONE;
 }
@@ -31,8 +53,7 @@ void ph_message_text_fini(struct ph_message_text *text)
     end_content(text);
     ph_buf_fini(&text->raw);
     ph_buf_fini(&text->decoded);
-    ph_buf_fini(&text->text);
-    ph_buf_fini(&text->plain);
+    ph_buf_fini(&text->links);
     ph_buf_fini(&text->folded);
 }
 
@@ -51,7 +72,9 @@ void ph_message_text_begin(struct ph_message_text *text, struct ph_message_reade
     end_content(text);
     ease(&text->raw);
     ease(&text->decoded);
+    ease(&text->links);
     ease(&text->folded);
+    text->has_links = false;
     text->reader = reader;
     text->part = root;
     text->is_begun = false;
@@ -59,16 +82,17 @@ void ph_message_text_begin(struct ph_message_text *text, struct ph_message_reade
 
 /* ---- Reading ---- */
 
-/* Appends up to MAX octets of the message from OFFSET on, at least one. */
+/* Appends up to MAX octets of the body from OFFSET on, at least one. */
 static int read_at(struct ph_message_text *text, uint64_t offset, uint64_t max, struct ph_error *err)
 {
     struct ph_message_reader *reader = text->reader;
-    uint64_t header = reader->header.size;
     size_t before = text->raw.len;
-    reader->header.offset = offset < header ? offset : header;
-    reader->body.offset = offset < header ? 0 : offset - header;
-    uint64_t left = offset < header && header - offset < max ? header - offset : max;
-    uint64_t want = left < PIECE_BYTES ? left : PIECE_BYTES;
+    uint64_t want = max < PIECE_BYTES ? max : PIECE_BYTES;
+    if (reader == NULL) {
+        return ph_body_source_of(&text->body).read(&text->body, offset, (size_t)want, &text->raw, err);
+    }
+    reader->header.offset = reader->header.size;
+    reader->body.offset = offset;
     int result = ph_message_read(text->mailboxes, reader, (size_t)want, &text->raw, err);
     if (result == PH_OK && text->raw.len == before) {
         return ph_fail(err, PH_ECORRUPT, "the message content is shorter than its MIME structure");
@@ -89,17 +113,20 @@ bool ph_message_text_field(struct ph_bytes *header, struct ph_buf *scratch, stru
     if (!ph_header_next(header, &field)) {
         return false;
     }
-    ph_encoded_words_decode(field.whole, scratch);
-    ph_fold(ph_buf_view(scratch), folded);
-    folded->has_overflowed |= scratch->has_overflowed;
+    ph_search_form_field(field.whole, scratch, folded);
     return true;
 }
 
 /* ---- Parts ---- */
 
+static bool has_known_parts(const struct ph_part *part)
+{
+    return part->children != NULL && !(part->kind == PH_PART_MESSAGE && ph_part_is_encoded(part));
+}
+
 static const struct ph_part *next_part(const struct ph_part *part)
 {
-    if (part->children != NULL) {
+    if (has_known_parts(part)) {
         return part->children;
     }
     while (part != NULL && part->next == NULL) {
@@ -108,21 +135,13 @@ static const struct ph_part *next_part(const struct ph_part *part)
     return part == NULL ? NULL : part->next;
 }
 
-static int open_header(struct ph_message_text *text, const struct ph_part *inner, uint64_t *out_read,
-                       struct ph_error *err)
+/* Makes the header in `raw`, of the message ROOT, the next pieces. */
+static void begin_header(struct ph_message_text *text, const struct ph_part *root)
 {
-    uint64_t body = text->reader->header.size;
-    uint64_t size =
-        inner->header_bytes < PH_MESSAGE_TEXT_HEADER_MAX ? inner->header_bytes : PH_MESSAGE_TEXT_HEADER_MAX;
-    int result = PH_OK;
-    while (result == PH_OK && text->raw.len < size) {
-        result = read_at(text, body + inner->header_offset + text->raw.len, size - text->raw.len, err);
-    }
-    *out_read = text->raw.len;
     if (ph_raw_text_is_in(ph_buf_view(&text->raw))) {
         struct ph_arena arena;
         ph_arena_init(&arena, 0);
-        struct ph_bytes fields = ph_raw_text_fields(ph_buf_view(&text->raw), inner, &arena);
+        struct ph_bytes fields = ph_raw_text_fields(ph_buf_view(&text->raw), root, &arena);
         if (fields.ptr != text->raw.ptr) {
             ph_buf_clear(&text->raw);
             ph_buf_bytes(&text->raw, ph_bytes_first(fields, PH_MESSAGE_TEXT_HEADER_MAX));
@@ -131,19 +150,61 @@ static int open_header(struct ph_message_text *text, const struct ph_part *inner
     }
     text->fields = ph_buf_view(&text->raw);
     text->state = PH_TEXT_HEADER;
+}
+
+static int read_range(struct ph_message_text *text, uint64_t offset, uint64_t size, uint64_t max,
+                      struct ph_error *err)
+{
+    int result = PH_OK;
+    size = size < max ? size : max;
+    while (result == PH_OK && text->raw.len < size) {
+        result = read_at(text, offset + text->raw.len, size - text->raw.len, err);
+    }
     return result;
 }
 
-static void open_content(struct ph_message_text *text, const struct ph_part *part)
+/* Opens the content of PART, which is in `raw`, as a message. */
+static void begin_attached(struct ph_message_text *text, const struct ph_part *part)
 {
-    struct ph_bytes charset = PH_BYTES("");
-    (void)ph_mime_param_get(&part->params, PH_BYTES("charset"), &charset);
-    (void)ph_transfer_init(&text->transfer, part->encoding);
-    (void)ph_charset_open(&text->charset, charset);
-    text->is_html = ph_bytes_ieq(part->subtype, PH_BYTES("html"));
-    text->html = (struct ph_html_text){0};
-    text->folding = (struct ph_folding){0};
-    text->offset = text->reader->header.size + ph_part_offset(part);
+    struct ph_attached_text *attached = ph_zalloc(sizeof *attached);
+    struct ph_message_text *inner = &attached->text;
+    struct ph_part_text content;
+    struct ph_header_end end = {0};
+    ph_buf_init(&attached->bytes, SIZE_MAX);
+    ph_part_text_open(&content, part, PH_PART_BYTES);
+    ph_part_text_feed(&content, ph_buf_view(&text->raw), true, &text->decoded);
+    ph_part_text_close(&content);
+    ph_message_open_bytes(ph_buf_view(&text->decoded), &attached->bytes);
+
+    const struct ph_bytes bytes = ph_buf_view(&attached->bytes);
+    ph_header_end_feed(&end, bytes);
+    const size_t header_len = end.is_found ? (size_t)end.offset : bytes.len;
+    ph_summary_init_large(&attached->summary);
+    ph_summary_feed(&attached->summary, bytes);
+    ph_message_text_init(inner, NULL);
+    inner->body = ph_bytes_from(bytes, header_len);
+    inner->depth = text->depth + 1;
+    inner->part = ph_summary_finish_tree(&attached->summary);
+    ph_buf_bytes(&inner->raw, ph_bytes_first(ph_bytes_first(bytes, header_len), PH_MESSAGE_TEXT_HEADER_MAX));
+    begin_header(inner, inner->part);
+    text->attached = attached;
+    text->state = PH_TEXT_ATTACHED;
+}
+
+static bool is_message(const struct ph_part *part, struct ph_bytes file_name)
+{
+    const struct ph_bytes suffix = PH_BYTES(".eml");
+    return ph_bytes_has_word(PH_BYTES("rfc822 global rfc822-headers global-headers"), part->subtype) ||
+           (!ph_part_is_text(part) && file_name.len > suffix.len &&
+            ph_bytes_ieq(ph_bytes_from(file_name, file_name.len - suffix.len), suffix));
+}
+
+static void begin_content(struct ph_message_text *text, const struct ph_part *part)
+{
+    ph_part_text_open(&text->content, part, PH_PART_VISIBLE);
+    text->content.html.links = &text->links;
+    text->former = (struct ph_search_former){0};
+    text->offset = ph_part_offset(part);
     text->left = part->octets;
     text->state = PH_TEXT_CONTENT;
 }
@@ -152,62 +213,60 @@ static void open_content(struct ph_message_text *text, const struct ph_part *par
 static int open_part(struct ph_message_text *text, struct ph_message_piece *out_piece, struct ph_error *err)
 {
     const struct ph_part *part = text->part;
+    int result = PH_OK;
     ph_buf_clear(&text->raw);
-    if (part->kind == PH_PART_MESSAGE && part->children != NULL) {
-        return open_header(text, part->children, &out_piece->read, err);
-    }
-    if (part->kind != PH_PART_LEAF) {
+    if (part->kind == PH_PART_MULTIPART) {
         return PH_OK;
     }
     if (ph_part_filename(part, &text->decoded)) {
-        ph_fold(ph_buf_view(&text->decoded), &text->folded);
+        ph_search_form(ph_buf_view(&text->decoded), &text->folded);
         out_piece->is_cut = text->decoded.has_overflowed || text->folded.has_overflowed;
     }
-    if (ph_bytes_ieq(part->type, PH_BYTES("text"))) {
-        open_content(text, part);
+    if (has_known_parts(part)) {
+        result = read_range(text, part->children->header_offset, part->children->header_bytes,
+                            PH_MESSAGE_TEXT_HEADER_MAX, err);
+        begin_header(text, part->children);
+    } else if (is_message(part, ph_buf_view(&text->decoded)) && text->depth < ATTACHED_DEPTH_MAX) {
+        result = read_range(text, ph_part_offset(part), part->octets, ATTACHED_BYTES_MAX, err);
+        ph_buf_clear(&text->decoded);
+        begin_attached(text, part);
+    } else if (ph_part_is_text(part) || ph_bytes_ieq(part->type, PH_BYTES("message"))) {
+        begin_content(text, part);
     }
-    return PH_OK;
+    out_piece->read = text->raw.len;
+    return result;
 }
 
 static int next_content(struct ph_message_text *text, struct ph_message_piece *out_piece,
                         struct ph_error *err)
 {
-    bool is_end = text->left == 0;
     ph_buf_clear(&text->raw);
-    ph_buf_clear(&text->text);
-    ph_buf_clear(&text->plain);
-    if (is_end) {
-        ph_transfer_finish(&text->transfer, &text->decoded);
-    } else {
-        int result = read_at(text, text->offset, text->left, err);
-        if (result != PH_OK) {
-            return result;
-        }
-        text->offset += text->raw.len;
-        text->left -= text->raw.len;
-        ph_transfer_feed(&text->transfer, ph_buf_view(&text->raw), &text->decoded);
+    const int result = text->left == 0 ? PH_OK : read_at(text, text->offset, text->left, err);
+    if (result != PH_OK) {
+        return result;
     }
-    ph_charset_convert(&text->charset, ph_buf_view(&text->decoded), &text->text);
-    if (is_end) {
-        ph_charset_finish(&text->charset, &text->text);
-    }
-    struct ph_buf *readable = &text->text;
-    if (text->is_html) {
-        ph_html_text_feed(&text->html, ph_buf_view(&text->text), &text->plain);
-        readable = &text->plain;
-    }
-    if (text->is_html && is_end) {
-        ph_html_text_finish(&text->html, &text->plain);
-    }
-    ph_folding_feed(&text->folding, ph_buf_view(readable), &text->folded);
-    if (is_end) {
-        ph_folding_end(&text->folding, &text->folded);
+    text->offset += text->raw.len;
+    text->left -= text->raw.len;
+    ph_part_text_feed(&text->content, ph_buf_view(&text->raw), text->left == 0, &text->decoded);
+    out_piece->is_last = text->left == 0 || text->links.len > LINKS_BYTES;
+    out_piece->visible = ph_buf_view(&text->decoded);
+    out_piece->read = text->raw.len;
+    ph_search_form_feed(&text->former, out_piece->visible, out_piece->is_last, &text->folded);
+    text->has_links = out_piece->is_last && text->links.len > 0;
+    if (text->left == 0) {
         end_content(text);
     }
-    out_piece->read = text->raw.len;
-    out_piece->is_last = is_end;
-    out_piece->is_cut = text->text.has_overflowed || text->folded.has_overflowed;
     return PH_OK;
+}
+
+static int next_attached(struct ph_message_text *text, struct ph_message_piece *out_piece,
+                         struct ph_error *err)
+{
+    const int more = ph_message_text_next(&text->attached->text, out_piece, err);
+    if (more == 0) {
+        end_content(text);
+    }
+    return more < 0 ? more : 1;
 }
 
 static void next_field(struct ph_message_text *text, struct ph_message_piece *out_piece)
@@ -225,7 +284,14 @@ int ph_message_text_next(struct ph_message_text *text, struct ph_message_piece *
     *out_piece = (struct ph_message_piece){.is_last = true};
     ph_buf_clear(&text->decoded);
     ph_buf_clear(&text->folded);
-    if (text->state == PH_TEXT_CONTENT) {
+    if (text->state == PH_TEXT_ATTACHED) {
+        return next_attached(text, out_piece, err);
+    }
+    if (text->has_links) {
+        ph_search_form(ph_buf_view(&text->links), &text->folded);
+        ph_buf_clear(&text->links);
+        text->has_links = false;
+    } else if (text->state == PH_TEXT_CONTENT) {
         result = next_content(text, out_piece, err);
     } else if (text->state == PH_TEXT_HEADER) {
         next_field(text, out_piece);

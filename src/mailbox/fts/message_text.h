@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The text of a message, as a search looks for words in it: of each text part, whatever its transfer encoding and charset,
- * of HTML what is read of it; of the headers of messages inside it; and the names of attachments. What is neither, pictures
- * say, is not read. Folded (mime/fold.h), so that octets can be compared.
+ * The text of a message in which a search looks, in the form of mime/search_form.h: what a reader sees of each text part, the targets
+ * of its links, the names of attachments, the reports in bounces and receipts, and all that of attached messages, with their headers.
  *
  * It comes in pieces, the same each time, whoever reads: SEARCH, and the index that answers for it. The header of the
  * message itself is apart: ph_message_text_field.
@@ -12,43 +11,49 @@
 #define PH_MAILBOX_MESSAGE_TEXT_H
 
 #include "mailbox/mailbox.h"
-#include "mime/charset.h"
 #include "mime/fold.h"
-#include "mime/html_text.h"
-#include "mime/structure.h"
-#include "mime/transfer.h"
+#include "mime/part_text.h"
+#include "mime/search_form.h"
 
 enum {
     PH_MESSAGE_TEXT_HEADER_MAX = 4 * 1024 * 1024, /* as much of a header is looked at */
     PH_MESSAGE_TEXT_FIELD_MAX = 1024 * 1024,      /* folded; what a field has beyond that is lost */
 };
 
+struct ph_attached_text;
+
 struct ph_message_text {
     struct ph_mailboxes *mailboxes;
     struct ph_message_reader *reader;
+    struct ph_bytes body;       /* without a reader: of an attached message in memory */
+    unsigned depth;             /* of that message */
     const struct ph_part *part; /* at hand; NULL: the end */
     bool is_begun;
-    enum { PH_TEXT_NONE, PH_TEXT_HEADER, PH_TEXT_CONTENT } state; /* what is open of the part */
-    struct ph_bytes fields;                                       /* of the header that is open, in `raw` */
-    uint64_t offset;                                              /* in the message */
-    uint64_t left;                                                /* of the part */
-    bool is_html;
-    struct ph_transfer transfer;
-    struct ph_charset charset;
-    struct ph_html_text html;
-    struct ph_folding folding;
+    enum {
+        PH_TEXT_NONE,
+        PH_TEXT_HEADER,
+        PH_TEXT_CONTENT,
+        PH_TEXT_ATTACHED
+    } state;                /* what is open of the part */
+    struct ph_bytes fields; /* of the header that is open, in `raw` */
+    uint64_t offset;        /* in the body */
+    uint64_t left;          /* of the part */
+    struct ph_part_text content;
+    struct ph_search_former former;
+    struct ph_attached_text *attached;
+    bool has_links; /* they are the next piece */
     struct ph_buf raw;
     struct ph_buf decoded;
-    struct ph_buf text;
-    struct ph_buf plain;
+    struct ph_buf links;
     struct ph_buf folded;
 };
 
 struct ph_message_piece {
-    struct ph_bytes text; /* lives until the next call */
-    bool is_last;         /* what comes next does not join it */
-    bool is_cut;          /* it had more than is ever looked at */
-    uint64_t read;        /* octets of the message that were read for it */
+    struct ph_bytes text;    /* lives until the next call */
+    struct ph_bytes visible; /* the same as a reader sees it, if it is of a text part */
+    bool is_last;            /* what comes next does not join it */
+    bool is_cut;             /* it had more than is ever looked at */
+    uint64_t read;           /* octets of the message that were read for it */
 };
 
 /* Both life functions are the caller's to call once; between them any number of messages. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * An entry: four octets of checksum, the message's id, and the signatures of header and body. The checksum covers the UID, so that an
- * entry is good in its own place alone.
+ * entry is good in its own place alone. It also covers TEXT_VERSION, so an entry for another version's text counts as missing and is made again.
  */
 #include "mailbox/fts/text_entry.h"
 
@@ -12,6 +12,7 @@
 
 enum {
     SUM_BYTES = 4,
+    TEXT_VERSION = 1,           /* raise it when mailbox/fts/message_text.h gives a different text */
     TEXT_MAX = 8 * 1024 * 1024, /* a message that has more is read by every search */
     READ_BYTES = 32 * 1024,
 };
@@ -152,9 +153,9 @@ static int put_texts(struct ph_text_entry_maker *maker, struct ph_message_row *r
     return result;
 }
 
-static uint32_t sum_of(uint32_t uid, struct ph_bytes octets)
+static uint32_t sum_of(uint64_t version, uint32_t uid, struct ph_bytes octets)
 {
-    return (uint32_t)XXH3_64bits_withSeed(octets.ptr, octets.len, uid);
+    return (uint32_t)XXH3_64bits_withSeed(octets.ptr, octets.len, version << 32 | uid);
 }
 
 int ph_text_entry_make(struct ph_text_entry_maker *maker, struct ph_message_row *row, struct ph_error *err)
@@ -174,7 +175,7 @@ int ph_text_entry_make(struct ph_text_entry_maker *maker, struct ph_message_row 
         ph_grams_put_unknown(entry);
         ph_grams_put_unknown(entry);
     }
-    uint32_t sum = sum_of((uint32_t)row->uid, ph_bytes_from(ph_buf_view(entry), SUM_BYTES));
+    uint32_t sum = sum_of(TEXT_VERSION, (uint32_t)row->uid, ph_bytes_from(ph_buf_view(entry), SUM_BYTES));
     memcpy(entry->ptr, &sum, SUM_BYTES);
     return PH_OK;
 }
@@ -189,11 +190,22 @@ bool ph_text_entry_read(uint32_t uid, struct ph_bytes octets, struct ph_text_kno
         return false;
     }
     memcpy(&sum, octets.ptr, SUM_BYTES);
-    if (sum != sum_of(uid, rest)) {
+    if (sum != sum_of(TEXT_VERSION, uid, rest)) {
         return false;
     }
     out_known->uid = uid;
     memcpy(out_known->message.b, rest.ptr, sizeof out_known->message.b);
     rest = ph_bytes_from(rest, sizeof out_known->message.b);
     return ph_grams_next(&rest, &out_known->header) && ph_grams_next(&rest, &out_known->body);
+}
+
+bool ph_text_entry_is_outdated(uint32_t uid, struct ph_bytes octets)
+{
+    for (uint64_t version = 0; version < TEXT_VERSION && octets.len > SUM_BYTES; version++) {
+        const uint32_t sum = sum_of(version, uid, ph_bytes_from(octets, SUM_BYTES));
+        if (memcmp(octets.ptr, &sum, SUM_BYTES) == 0) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -34,5 +34,7 @@ int ph_text_entry_make(struct ph_text_entry_maker *maker, struct ph_message_row 
 
 /* False where OCTETS are damaged. *OUT_KNOWN's signatures point into them. */
 bool ph_text_entry_read(uint32_t uid, struct ph_bytes octets, struct ph_text_known *out_known);
+/* Tests for an intact entry of an earlier release, which ph_text_entry_read refuses. */
+bool ph_text_entry_is_outdated(uint32_t uid, struct ph_bytes octets);
 
 #endif

@@ -520,7 +520,10 @@ static int check_entry(const struct ph_text_entry *entry, void *ctx)
 {
     struct checking *checking = ctx;
     struct ph_text_known known;
-    checking->damaged += ph_text_entry_read(entry->uid, entry->octets, &known) ? 0 : 1;
+    checking->damaged += ph_text_entry_read(entry->uid, entry->octets, &known) ||
+                                 ph_text_entry_is_outdated(entry->uid, entry->octets)
+                             ? 0
+                             : 1;
     return PH_OK;
 }
 

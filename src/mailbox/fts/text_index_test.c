@@ -106,7 +106,7 @@ static struct asking ask(struct indexed_mail *one, const char *user, const char 
     struct asking asking = {.known = 0};
     struct ph_uuid inbox = inbox_of(one, user);
     struct ph_buf folded = PH_BUF(4096);
-    ph_fold(ph_bytes_str(needle), &folded);
+    ph_search_form(ph_bytes_str(needle), &folded);
     ph_grams_ask(ph_buf_view(&folded), &asking.needle);
     ph_text_index_ask(one->mail.mailboxes, &inbox, 1, UINT32_MAX, take, &asking);
     ph_buf_fini(&folded);

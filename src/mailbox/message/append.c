@@ -17,6 +17,7 @@
 #include "mailbox/name.h"
 #include "mailbox/news.h"
 #include "mailbox/tree/catalog.h"
+#include "mailbox/tree/spelling.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/user/james_usage.h"
 #include "mailbox/user/move-private.h"
@@ -104,25 +105,30 @@ static int add_metadata(struct ph_mailboxes *mailboxes, struct ph_message_row *r
     return result;
 }
 
+struct spooled_body {
+    struct ph_spool *content;
+    uint64_t offset;
+};
+
+static int read_spooled(void *ctx, uint64_t offset, size_t max, struct ph_buf *out, struct ph_error *err)
+{
+    const struct spooled_body *body = ctx;
+    uint8_t *space = ph_buf_reserve(out, max);
+    const int result = ph_spool_read(body->content, body->offset + offset, space, max, err);
+    out->len += result == PH_OK ? max : 0;
+    return result;
+}
+
 void ph_append_add_preview(struct ph_append *append, const struct ph_part *root, struct ph_spool *content,
                            uint64_t body_offset, struct ph_arena *arena)
 {
-    const struct ph_part *part = root == NULL ? NULL : ph_preview_part(root);
-    uint8_t octets[PH_PREVIEW_BODY_BYTES];
-    struct ph_buf preview = PH_BUF((size_t)4 * PH_PREVIEW_OCTETS);
-    struct ph_error ignored = {0};
-    if (root == NULL) {
-        return;
+    struct spooled_body body = {content, body_offset};
+    struct ph_buf preview = PH_BUF(PH_PREVIEW_OCTETS);
+    /* Without a stored preview, whoever wants it will read the message. */
+    if (root != NULL &&
+        ph_preview_make(root, (struct ph_body_source){read_spooled, &body}, &preview, NULL) == PH_OK) {
+        append->preview = preview.len == 0 ? PH_BYTES("") : ph_arena_bytes(arena, ph_buf_view(&preview));
     }
-    size_t len = part == NULL ? 0 : part->octets < sizeof octets ? (size_t)part->octets : sizeof octets;
-    if (part != NULL &&
-        ph_spool_read(content, body_offset + ph_part_offset(part), octets, len, &ignored) != PH_OK) {
-        return; /* whoever wants it will read the message */
-    }
-    if (part != NULL) {
-        ph_preview_put(part, ph_bytes_of(octets, len), &preview);
-    }
-    append->preview = preview.len == 0 ? PH_BYTES("") : ph_arena_bytes(arena, ph_buf_view(&preview));
     ph_buf_fini(&preview);
 }
 
@@ -247,7 +253,7 @@ int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *ac
                       struct ph_error *err)
 {
     struct ph_bytes canonical;
-    int result = ph_mailbox_name_canonical(name, plan->arena, &canonical, err);
+    int result = ph_mailbox_name_resolve(mailboxes, user, name, plan->arena, &canonical, err);
     if (result != PH_OK) {
         return result;
     }

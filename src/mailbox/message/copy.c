@@ -96,7 +96,7 @@ static int add_duplicate(struct ph_copying *c, size_t at, struct ph_plan *plan, 
 {
     struct ph_message_row row = c->sources[at].row;
     const struct ph_message_kept kept = ph_rights_kept(c->to_rights, &c->sources[at].kept);
-    row.message_id = c->copy_ids[at] = ph_uuid_gen_next(c->mailboxes->ids);
+    row.message_id = c->copy_ids[at] = ph_uuid_gen_like(c->mailboxes->ids, &row.message_id);
     c->added.messages++;
     c->added.octets += row.full_content_octets;
     ph_blob_add_reference(c->mailboxes->blobs, plan, &row.header_content, &row.body_content);

@@ -10,6 +10,7 @@
 #include "mailbox/news.h"
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/notes.h"
+#include "mailbox/tree/spelling.h"
 #include "mailbox/tree/uid_validity.h"
 #include "store/mailbox/import_state.h"
 #include "store/mailbox/path_renew.h"
@@ -146,7 +147,9 @@ int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *acc
     int result = ph_rights_check_owner(access, user, err);
     struct ph_bytes canonical;
     if (result == PH_OK) {
-        result = ph_mailbox_name_canonical(name, arena, &canonical, err);
+        result = (flags & PH_ADOPT_RESTORE) != 0
+                     ? ph_mailbox_name_canonical(name, arena, &canonical, err)
+                     : ph_mailbox_name_resolve(mailboxes, user, name, arena, &canonical, err);
     }
     if (result != PH_OK) {
         return result;

@@ -24,6 +24,7 @@
 #include "mailbox/tree/deleted_logs.h"
 #include "mailbox/tree/derived.h"
 #include "mailbox/tree/mailbox_delete-private.h"
+#include "mailbox/tree/spelling.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/devices.h"
 #include "mailbox/user/duplicates.h"
@@ -257,7 +258,7 @@ static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *
     struct ph_bytes canonical;
     struct ph_mailbox_row row;
     bool exists;
-    int result = ph_mailbox_name_canonical(name, &arena, &canonical, err);
+    int result = ph_mailbox_name_resolve(mailboxes, user, name, &arena, &canonical, err);
     if (result == PH_OK && !ph_rights_are_owners(access, user)) {
         /* A stranger sets no datacenter to work, and learns nothing by how long it takes. */
         result = ph_rights_find_now(mailboxes, access, user, canonical, PH_RIGHT_DELETE_MAILBOX, &row,

@@ -14,6 +14,7 @@
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/name_locks.h"
 #include "mailbox/tree/notes.h"
+#include "mailbox/tree/spelling.h"
 
 int ph_mailbox_open_made(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                          struct ph_bytes name, struct ph_arena *arena, struct ph_mailbox *out_mailbox,
@@ -22,7 +23,7 @@ int ph_mailbox_open_made(struct ph_mailboxes *mailboxes, const struct ph_access 
     struct ph_bytes canonical;
     struct ph_mailbox_row row;
     bool exists = true;
-    int result = ph_mailbox_name_canonical(name, arena, &canonical, err);
+    int result = ph_mailbox_name_resolve(mailboxes, user, name, arena, &canonical, err);
     if (result == PH_OK) {
         result = ph_rights_find_now(mailboxes, access, user, canonical, 0, &row, &exists, err);
     }
@@ -204,9 +205,9 @@ int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     struct renaming renaming = {.mailboxes = mailboxes, .user = user};
     ph_arena_init(&renaming.arena, 0);
     ph_plan_init(&renaming.plan, &renaming.arena);
-    int result = ph_mailbox_name_canonical(from, &renaming.arena, &renaming.from, err);
+    int result = ph_mailbox_name_resolve(mailboxes, user, from, &renaming.arena, &renaming.from, err);
     if (result == PH_OK) {
-        result = ph_mailbox_name_canonical(to, &renaming.arena, &renaming.to, err);
+        result = ph_mailbox_name_resolve(mailboxes, user, to, &renaming.arena, &renaming.to, err);
     }
     result = result == PH_OK ? ph_mailbox_name_check_new(renaming.to, err) : result;
     if (result == PH_OK) {

@@ -12,6 +12,7 @@
 #include "mailbox/name.h"
 #include "mailbox/news.h"
 #include "mailbox/tree/james_names.h"
+#include "mailbox/tree/spelling.h"
 #include "mailbox/tree/uses.h"
 #include "store/mailbox/subscription.h"
 
@@ -93,7 +94,7 @@ int ph_subscription_set(struct ph_mailboxes *mailboxes, const struct ph_access *
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     struct ph_bytes canonical;
-    result = ph_mailbox_name_canonical(name, &arena, &canonical, err);
+    result = ph_mailbox_name_resolve(mailboxes, user, name, &arena, &canonical, err);
     if (result == PH_OK) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
@@ -104,6 +105,11 @@ int ph_subscription_set(struct ph_mailboxes *mailboxes, const struct ph_access *
             ph_subscription_add(mailboxes, &plan, user, canonical);
         } else {
             remove_rows(mailboxes, &plan, user, canonical);
+        }
+        struct ph_bytes given = canonical; /* a subscription can outlive its mailbox */
+        if (!is_subscribed && ph_mailbox_name_canonical(name, &arena, &given, NULL) == PH_OK &&
+            !ph_bytes_eq(given, canonical)) {
+            remove_rows(mailboxes, &plan, user, given);
         }
         ph_news_named(mailboxes, &plan, user, &(struct ph_feed_name){PH_FEED_SUBSCRIPTION, canonical, {0}});
         result = result == PH_OK || result == PH_ENOTFOUND

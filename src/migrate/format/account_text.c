@@ -1,36 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "migrate/format/account_text.h"
 
+#include "base/text/small_file.h"
 #include "mime/charset.h"
-
-static const char *detect_charset(struct ph_bytes file)
-{
-    if (ph_bytes_starts(file, PH_BYTES("\xFF\xFE")) ||
-        (file.len > 1 && file.ptr[0] != 0 && file.ptr[1] == 0)) {
-        return "UTF-16LE";
-    }
-    if (ph_bytes_starts(file, PH_BYTES("\xFE\xFF")) ||
-        (file.len > 1 && file.ptr[0] == 0 && file.ptr[1] != 0)) {
-        return "UTF-16BE";
-    }
-    return ""; /* UTF-8 where the bytes are valid, otherwise Windows-1252 */
-}
-
-/* Also removes the byte order marks that concatenated files have at the start of a line. */
-static void normalize_lines(struct ph_buf *text)
-{
-    size_t len = 0;
-    for (size_t i = 0; i < text->len; i++) {
-        const struct ph_bytes rest = ph_bytes_from(ph_buf_view(text), i);
-        if ((len == 0 || text->ptr[len - 1] == '\n') && ph_bytes_starts(rest, PH_BYTES("\xEF\xBB\xBF"))) {
-            i += 2;
-        } else if (!ph_bytes_starts(rest, PH_BYTES("\r\n")) && !ph_bytes_starts(rest, PH_BYTES("\r\r\n")) &&
-                   !ph_bytes_eq(rest, PH_BYTES("\x1A"))) {
-            text->ptr[len++] = rest.ptr[0] == '\r' ? '\n' : rest.ptr[0];
-        }
-    }
-    text->len = len;
-}
 
 int ph_account_text_decode(struct ph_bytes file, struct ph_buf *out_text, struct ph_error *err)
 {
@@ -40,7 +12,8 @@ int ph_account_text_decode(struct ph_bytes file, struct ph_buf *out_text, struct
         return ph_fail(err, PH_EINVALID, "this is a workbook or an archive: save the sheet as CSV");
     }
     struct ph_charset charset;
-    (void)ph_charset_open(&charset, ph_bytes_str(detect_charset(file)));
+    /* Without a name: UTF-8 where the bytes are valid, otherwise Windows-1252. */
+    (void)ph_charset_open(&charset, ph_bytes_str(ph_text_wide_charset(file)));
     ph_charset_convert(&charset, file, out_text);
     ph_charset_finish(&charset, out_text);
     ph_charset_close(&charset);
@@ -51,7 +24,7 @@ int ph_account_text_decode(struct ph_bytes file, struct ph_buf *out_text, struct
         return ph_fail(err, PH_EINVALID,
                        "this is not a text file: use the uncompressed source text, not a .db file");
     }
-    normalize_lines(out_text);
+    ph_text_normalize(out_text, PH_TEXT_LINES);
     return PH_OK;
 }
 

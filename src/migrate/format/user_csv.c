@@ -452,7 +452,26 @@ static void read_row(struct table *table, const char *scheme, struct ph_user_ent
     }
 }
 
-/* Refuses a repeated column, and reports those that are ignored. */
+/* Tests whether, in every row, the cell at SECOND is empty or equal to that at FIRST. */
+static bool columns_agree(const struct table *table, unsigned first, unsigned second)
+{
+    struct ph_csv csv = table->csv;
+    struct ph_csv_row row;
+    struct ph_arena arena;
+    bool agree = true;
+    ph_arena_init(&arena, 0);
+    while (agree && ph_csv_next(&csv, &arena, &row)) {
+        const struct ph_bytes other =
+            second < row.count ? ph_account_text_trim(row.cells[second]) : PH_BYTES("");
+        agree =
+            other.len == 0 || is_comment(&row) || ph_bytes_eq(ph_account_text_trim(row.cells[first]), other);
+        ph_arena_reset(&arena);
+    }
+    ph_arena_fini(&arena);
+    return agree;
+}
+
+/* Refuses a repeated column with other values, and reports those that are ignored. */
 static int check_header(struct table *table, const struct ph_user_reader *reader, struct ph_error *err)
 {
     struct ph_user_entry entry = {.line = table->row.line};
@@ -460,7 +479,7 @@ static int check_header(struct table *table, const struct ph_user_reader *reader
         const struct ph_bytes title = ph_account_text_trim(table->row.cells[i]);
         const char *name = ph_account_text_quote(title, &table->arena);
         const enum column column = column_of(title);
-        if (column < COLUMN_COUNT && table->at[column] != i) {
+        if (column < COLUMN_COUNT && table->at[column] != i && !columns_agree(table, table->at[column], i)) {
             return ph_fail(err, PH_EINVALID,
                            "line %u: columns %u and %u (%s) mean the same: remove or rename one", entry.line,
                            table->at[column] + 1, i + 1, name);
@@ -527,6 +546,7 @@ int ph_user_list_read_csv(struct ph_bytes text, const struct ph_user_reader *rea
             !is_repeated_header(&table)) {
             struct ph_user_entry entry = {.line = table.row.line};
             read_row(&table, reader->scheme, &entry);
+            ph_user_list_skip_if_no_user(&entry);
             result = reader->each(&entry, reader->ctx);
         }
         ph_arena_reset(&table.arena);

@@ -52,5 +52,7 @@ void ph_user_list_read_extra_fields(struct ph_user_entry *entry, struct ph_bytes
 void ph_user_list_unlock(struct ph_user_entry *entry);
 /* Returns HASH without its leading lock markers, such as "!" and "*LK*". */
 struct ph_bytes ph_user_list_skip_lock(struct ph_bytes hash);
+/* Marks ENTRY as skipped if its line is a separator or a total, as spreadsheets and database clients add them. */
+void ph_user_list_skip_if_no_user(struct ph_user_entry *entry);
 
 #endif

@@ -68,6 +68,30 @@ struct ph_bytes ph_user_list_skip_lock(struct ph_bytes hash)
     return hash;
 }
 
+static bool has_only(struct ph_bytes text, const char *characters)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (strchr(characters, text.ptr[i]) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void ph_user_list_skip_if_no_user(struct ph_user_entry *entry)
+{
+    static const char labels[] = "total totals subtotal sum summe gesamt count rows users accounts";
+    const struct ph_bytes name =
+        ph_account_text_trim(ph_bytes_first(entry->user, ph_bytes_find(entry->user, '@')));
+    const bool is_rule = name.len > 1 && has_only(name, "-=_+|*~. ");
+    const bool is_sum = name.len == entry->user.len && ph_bytes_has_word(ph_bytes_str(labels), name) &&
+                        has_only(entry->password, "0123456789 ") && entry->password.len <= strlen("99999");
+    if (is_rule || is_sum) {
+        *entry = (struct ph_user_entry){
+            .line = entry->line, .user = entry->user, .skipped = "a separator or a total, not a user"};
+    }
+}
+
 void ph_user_list_unlock(struct ph_user_entry *entry)
 {
     struct ph_bytes hash = entry->password;
@@ -243,6 +267,7 @@ int ph_user_list_read_passwd(struct ph_bytes text, const struct ph_user_reader *
             entry.error = "the line is longer than 16 KiB";
         } else {
             read_line(&entry, line, reader->today, &arena);
+            ph_user_list_skip_if_no_user(&entry);
         }
         result = reader->each(&entry, reader->ctx);
         ph_arena_reset(&arena);

@@ -204,7 +204,7 @@ static int take_message(struct ph_imap_source *account, struct ph_source_message
     ph_message_sink_end(&account->source.sink, out->digest);
     out->content = &account->source.sink.spool;
     if (!listed->has_date) {
-        out->internal_date_ms = ph_source_sent_date(out->content, ph_real_seconds(&ph_clock_system) * 1000);
+        out->internal_date_ms = ph_source_header_date(out->content, ph_real_seconds(&ph_clock_system) * 1000);
     }
     if (listed->has_lost_keywords) {
         ph_source_report_keywords(&account->source, out->where);

@@ -11,6 +11,7 @@
 #include <openssl/evp.h>
 
 #include "base/mem.h"
+#include "base/text/small_file.h"
 
 enum {
     FILE_MAX = 1 << 18,
@@ -58,9 +59,6 @@ static int put_token(struct ph_bytes token, struct ph_buf *out, struct ph_error 
 
 int ph_remote_oauth_parse(struct ph_bytes text, struct ph_buf *out_token, struct ph_error *err)
 {
-    if (ph_bytes_starts(text, PH_BYTES("\xEF\xBB\xBF"))) {
-        text = ph_bytes_from(text, 3);
-    }
     while (text.len > 0 && text.ptr[0] <= ' ') {
         text = ph_bytes_from(text, 1);
     }
@@ -79,36 +77,13 @@ int ph_remote_oauth_parse(struct ph_bytes text, struct ph_buf *out_token, struct
     return result;
 }
 
-static int read_file(const char *path, struct ph_buf *text, struct ph_error *err)
-{
-    struct stat info;
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-    if (fd < 0) {
-        return ph_fail_errno(err, PH_EINVALID, errno, "%.180s", path);
-    }
-    int result =
-        fstat(fd, &info) == 0 && (info.st_mode & S_IROTH) == 0
-            ? PH_OK
-            : ph_fail(err, PH_EDENIED, "%.180s: contains a token and is world-readable: run chmod o-r", path);
-    for (ssize_t got = 1; result == PH_OK && got != 0;) {
-        got = read(fd, text->ptr + text->len, FILE_MAX - text->len);
-        text->len += got > 0 ? (size_t)got : 0;
-        if (got < 0 && errno != EINTR) {
-            result = ph_fail_errno(err, PH_EINVALID, errno, "%.180s", path);
-        } else if (text->len == FILE_MAX) {
-            result = ph_fail(err, PH_EINVALID, "%.180s: too large for a token file", path);
-        }
-    }
-    close(fd);
-    return result;
-}
-
 static int read_token(const char *path, struct ph_buf *token, struct ph_error *err)
 {
-    struct ph_buf text = PH_BUF(FILE_MAX);
+    const struct ph_small_file file = {path, .max_bytes = FILE_MAX, .unreadable = PH_EINVALID,
+                                       .secret = "a token"};
+    struct ph_buf text;
     struct ph_error reason = {0};
-    (void)ph_buf_reserve(&text, FILE_MAX);
-    int result = read_file(path, &text, err);
+    int result = ph_small_file_read(&file, &text, err);
     if (result == PH_OK && ph_remote_oauth_parse(ph_buf_view(&text), token, &reason) != PH_OK) {
         result = ph_fail(err, PH_EINVALID, "%.140s: %.90s", path, reason.text);
     }

@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "base/path_error.h"
+#include "base/text/small_file.h"
 #include "http/uri.h"
 
 enum { FILE_BYTES_MAX = 256 * 1024 };
@@ -17,7 +17,6 @@ static int check_text(struct ph_bytes *text, struct ph_error *err)
     if (ph_bytes_find(*text, 0) < text->len) {
         return ph_fail(err, PH_EINVALID, "expected a text file, found a NUL byte");
     }
-    *text = ph_bytes_starts(*text, PH_BYTES("\xEF\xBB\xBF")) ? ph_bytes_from(*text, 3) : *text;
     return PH_OK;
 }
 
@@ -190,28 +189,14 @@ int ph_credentials_parse_oauth(struct ph_bytes text, struct ph_credentials *out_
 int ph_credentials_read(const char *path, const struct ph_endpoint *relay, bool is_oauth,
                         struct ph_credentials *out_credentials, struct ph_error *err)
 {
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return ph_fail_path(err, ph_error_class_of_errno(errno), errno, PH_PATH_READ, path, "%.120s", path);
-    }
-    struct ph_buf text = PH_BUF(FILE_BYTES_MAX);
-    uint8_t *space = ph_buf_reserve(&text, FILE_BYTES_MAX);
-    ssize_t len = 0;
-    while ((len = read(fd, space + text.len, FILE_BYTES_MAX - text.len)) > 0) {
-        text.len += (size_t)len;
-    }
+    struct ph_buf text;
     struct ph_error reason = {0};
-    int result = PH_OK;
-    if (len < 0) {
-        result = ph_fail_errno(&reason, PH_EUNAVAILABLE, errno, "cannot read it");
-    } else if (text.len == FILE_BYTES_MAX) {
-        result = ph_fail(&reason, PH_EINVALID, "the file is too large");
-    } else if (is_oauth) {
-        result = ph_credentials_parse_oauth(ph_buf_view(&text), out_credentials, &reason);
-    } else {
-        result = ph_credentials_parse(ph_buf_view(&text), relay, out_credentials, &reason);
+    int result = ph_small_file_read(&(struct ph_small_file){path, .max_bytes = FILE_BYTES_MAX}, &text, err);
+    if (result == PH_OK) {
+        result = is_oauth ? ph_credentials_parse_oauth(ph_buf_view(&text), out_credentials, &reason)
+                          : ph_credentials_parse(ph_buf_view(&text), relay, out_credentials, &reason);
+        result = result == PH_OK ? PH_OK : ph_fail(err, result, "%.120s: %s", path, reason.text);
     }
-    close(fd);
     ph_buf_wipe(&text);
-    return result == PH_OK ? PH_OK : ph_fail(err, result, "%.120s: %s", path, reason.text);
+    return result;
 }

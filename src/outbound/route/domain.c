@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "outbound/route/domain.h"
+#include "base/text/idna.h"
 
-#include <idn2.h>
 #include <stdlib.h>
 
 enum { UTF8_DOMAIN_MAX = 1024 };
@@ -30,13 +30,10 @@ bool ph_domain_to_ascii(struct ph_bytes text, char out[PH_HOST_NAME_MAX])
     if (text.len == 0 || text.len > UTF8_DOMAIN_MAX || ph_bytes_find(text, 0) < text.len) {
         return false;
     }
-    char *utf8 = ph_bytes_dup(text);
-    uint8_t *ascii = NULL;
-    const bool is_valid =
-        idn2_lookup_u8((const uint8_t *)utf8, &ascii, IDN2_NFC_INPUT | IDN2_NONTRANSITIONAL) == IDN2_OK &&
-        copy_lowercase(ph_bytes_str((const char *)ascii), out);
-    idn2_free(ascii);
-    free(utf8);
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const bool is_valid = ph_idna_to_ascii(text, &arena, &text, NULL) == PH_OK && copy_lowercase(text, out);
+    ph_arena_fini(&arena);
     return is_valid;
 }
 

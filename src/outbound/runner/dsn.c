@@ -5,6 +5,7 @@
  */
 #include "outbound/runner/dsn.h"
 
+#include "base/text/idna.h"
 #include "base/utf8.h"
 #include "delivery/notice/original.h"
 #include "mime/date.h"
@@ -38,6 +39,7 @@ static const struct {
 struct writer {
     const struct ph_dsn *dsn;
     struct ph_buf *out;
+    struct ph_arena *arena;
     char id[PH_UUID_TEXT_LEN + 1];
     bool is_utf8;
     bool is_8bit;
@@ -146,11 +148,17 @@ static bool is_ascii(const char *text)
     return ph_utf8_is_ascii(ph_bytes_str(text));
 }
 
-static bool needs_utf8(const struct ph_dsn *dsn)
+static const char *written(const struct writer *writer, const char *address)
 {
-    bool has_utf8 = dsn->message->needs_utf8 || !is_ascii(dsn->message->sender);
+    return (const char *)ph_idna_address(ph_bytes_str(address), writer->arena).ptr;
+}
+
+static bool needs_utf8(const struct writer *writer)
+{
+    const struct ph_dsn *dsn = writer->dsn;
+    bool has_utf8 = dsn->message->needs_utf8 || !is_ascii(written(writer, dsn->message->sender));
     for (size_t i = 0; !has_utf8 && i < dsn->entry_count; i++) {
-        has_utf8 = !is_ascii(dsn->message->recipients[dsn->entries[i].recipient].address);
+        has_utf8 = !is_ascii(written(writer, dsn->message->recipients[dsn->entries[i].recipient].address));
     }
     return has_utf8;
 }
@@ -163,7 +171,7 @@ static void choose_form(struct writer *writer)
     writer->is_whole =
         is_complete && dsn->message->ret != PH_RETURN_HEADERS && ph_dsn_most_serious(dsn) <= PH_DSN_EXPIRED;
     writer->returned = writer->is_whole ? dsn->original : header_of(dsn->original, is_complete);
-    writer->is_utf8 = needs_utf8(dsn);
+    writer->is_utf8 = needs_utf8(writer);
     writer->is_8bit = writer->is_utf8 || !ph_utf8_is_ascii(writer->returned);
 }
 
@@ -207,7 +215,7 @@ static void put_header(const struct writer *writer)
     struct ph_buf *out = writer->out;
     put_date(writer, "Date: ", dsn->now_us);
     ph_buf_printf(out, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <", dsn->hostname);
-    put_text(writer, dsn->message->sender);
+    put_text(writer, written(writer, dsn->message->sender));
     ph_buf_printf(out, ">\r\nSubject: %s\r\nMessage-ID: <%s@%s>\r\n",
                   actions[ph_dsn_most_serious(dsn)].subject, writer->id, dsn->hostname);
     put_references(writer);
@@ -245,7 +253,7 @@ static void explain_entry(const struct writer *writer, const struct ph_dsn_entry
 {
     const struct ph_queue_result shown = shown_result(writer->dsn, entry);
     const struct ph_queue_result *result = &shown;
-    put_field(writer, "\r\n  ", shown_address(writer->dsn, entry));
+    put_field(writer, "\r\n  ", written(writer, shown_address(writer->dsn, entry)));
     if (result->is_remote_reply && result->remote_host[0] != '\0') {
         ph_buf_str(writer->out, "    The server ");
         put_text(writer, result->remote_host);
@@ -296,7 +304,7 @@ static void report_entry(const struct writer *writer, const struct ph_dsn_entry 
     const struct ph_queue_recipient *recipient = &writer->dsn->message->recipients[entry->recipient];
     const struct ph_queue_result shown = shown_result(writer->dsn, entry);
     const struct ph_queue_result *result = &shown;
-    const char *address = shown_address(writer->dsn, entry);
+    const char *address = written(writer, shown_address(writer->dsn, entry));
     ph_buf_str(writer->out, "\r\n");
     if (recipient->original[0] != '\0') {
         put_field(writer, "Original-Recipient: ", recipient->original);
@@ -340,7 +348,9 @@ void ph_dsn_write(const struct ph_dsn *dsn, struct ph_buf *out)
 {
     static const char *const original_types[2][2] = {{"text/rfc822-headers", "message/rfc822"},
                                                      {"message/global-headers", "message/global"}};
-    struct writer writer = {.dsn = dsn, .out = out};
+    struct ph_arena arena;
+    struct writer writer = {.dsn = dsn, .out = out, .arena = &arena};
+    ph_arena_init(&arena, 0);
     ph_uuid_format(&dsn->id, writer.id);
     choose_form(&writer);
     put_header(&writer);
@@ -351,4 +361,5 @@ void ph_dsn_write(const struct ph_dsn *dsn, struct ph_buf *out)
         ph_buf_bytes(out, writer.returned);
     }
     ph_buf_printf(out, "\r\n--%s--\r\n", writer.id);
+    ph_arena_fini(&arena);
 }

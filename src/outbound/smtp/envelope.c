@@ -2,8 +2,7 @@
 /* RFC 1870 (SIZE), RFC 6152 (8BITMIME), RFC 6531 (SMTPUTF8), RFC 3461 and RFC 6533 (DSN). */
 #include "outbound/smtp/envelope.h"
 
-#include <idn2.h>
-
+#include "base/text/idna.h"
 #include "base/utf8.h"
 
 enum { ADDRESS_MAX = 1000, ENVID_MAX = 100, ORCPT_MAX = 500 };
@@ -16,18 +15,7 @@ const char *ph_envelope_address(struct ph_arena *arena, const char *address)
             return NULL;
         }
     }
-    const char *at = strrchr(address, '@');
-    const size_t ascii_len = ph_utf8_ascii_len(whole);
-    if (ascii_len == whole.len || at == NULL || address + ascii_len < at) {
-        return address;
-    }
-    uint8_t *domain = NULL;
-    if (idn2_lookup_u8((const uint8_t *)at + 1, &domain,
-                       IDN2_NFC_INPUT | IDN2_NONTRANSITIONAL | IDN2_USE_STD3_ASCII_RULES) == IDN2_OK) {
-        address = ph_arena_printf(arena, "%.*s@%s", (int)(at - address), address, (const char *)domain);
-    }
-    idn2_free(domain);
-    return address;
+    return (const char *)ph_idna_address(whole, arena).ptr;
 }
 
 static bool is_xchar(uint32_t c)

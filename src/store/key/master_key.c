@@ -9,7 +9,7 @@
 #include <sodium.h>
 
 #include "base/mem.h"
-#include "base/secret_file.h"
+#include "base/text/small_file.h"
 
 static const char LABEL[] = "POSTHOUSE-MASTER-KEY-1:";
 

@@ -238,3 +238,30 @@ void ph_store_metadata_fill(struct ph_plan *plan, const struct ph_metadata_row *
         ph_store_metadata_fill_at(plan, PH_METADATA_PROJECTION, found, full, found->written_us + 1);
     }
 }
+
+void ph_store_metadata_set_preview(struct ph_plan *plan, enum ph_metadata_table table,
+                                   const struct ph_metadata_row *found, struct ph_bytes preview)
+{
+    const struct ph_message_row *row = &found->row;
+    const struct ph_value values[] = {ph_uuid_value(&row->message_id), ph_uuid_value(&row->mailbox_id),
+                                      ph_i64((int64_t)row->uid), ph_text(preview),
+                                      ph_i64((int64_t)found->written_us + 1)};
+    const bool is_truth = table == PH_METADATA_TRUTH;
+    ph_plan_add_values(plan, is_truth ? PH_STAGE_TRUTH : PH_STAGE_PROJECTION,
+                       is_truth ? PH_STMT_METADATA_PREVIEW_TRUTH : PH_STMT_METADATA_PREVIEW_PROJECTION, 0,
+                       values, sizeof values / sizeof values[0]);
+}
+
+int ph_store_metadata_first_id(struct ph_db *db, struct ph_uuid *out_id, struct ph_error *err)
+{
+    struct ph_rows *rows = NULL;
+    int result = ph_db_query_values(db, PH_STMT_METADATA_FIRST_ID, NULL, 0, &rows, err);
+    result = result == PH_OK ? ph_rows_next(rows, err) : result;
+    if (result >= 0) {
+        result = result == 1 && ph_row_uuid(rows, 0, out_id)
+                     ? PH_OK
+                     : ph_fail(err, PH_ENOTFOUND, "the store has no messages");
+    }
+    ph_rows_end(&rows);
+    return result;
+}

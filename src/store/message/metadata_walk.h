@@ -38,6 +38,11 @@ void ph_store_metadata_fill(struct ph_plan *plan, const struct ph_metadata_row *
 void ph_store_metadata_fill_at(struct ph_plan *plan, enum ph_metadata_table table,
                                const struct ph_metadata_row *found, const struct ph_message_row *full,
                                uint64_t at_us);
+/* Replaces the preview in FOUND's row of TABLE, as promised of the filling. */
+void ph_store_metadata_set_preview(struct ph_plan *plan, enum ph_metadata_table table,
+                                   const struct ph_metadata_row *found, struct ph_bytes preview);
+/* Reads the id of the oldest message on SQLite, and of any on Cassandra. PH_ENOTFOUND: there is none. */
+int ph_store_metadata_first_id(struct ph_db *db, struct ph_uuid *out_id, struct ph_error *err) PH_MUST_USE;
 /* Cassandra only: reads the row of TABLE that has the message, mailbox and UID of KEY. */
 int ph_store_metadata_get(struct ph_db *db, enum ph_metadata_table table, const struct ph_message_row *key,
                           struct ph_metadata_row *out_row, bool *out_exists,

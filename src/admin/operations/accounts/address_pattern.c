@@ -3,6 +3,7 @@
 
 #include "account/address.h"
 #include "admin/operations/accounts/account_list-private.h"
+#include "base/text/spelling.h"
 
 struct ph_bytes ph_without_brackets(struct ph_bytes text)
 {
@@ -47,7 +48,7 @@ bool ph_address_pattern_matches(struct ph_bytes pattern, struct ph_bytes address
         return ph_bytes_eq(pattern, PH_BYTES("<>"));
     }
     const bool is_domain = domain_of(pattern).len == pattern.len;
-    return ph_bytes_ieq(comparable(is_domain ? domain_of(address) : address, arena), pattern);
+    return ph_address_eq(comparable(is_domain ? domain_of(address) : address, arena), pattern);
 }
 
 int ph_op_address_pattern(struct ph_operation *op, const char *key, struct ph_bytes *out_pattern)

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Finds what a removed user has left behind, and a later user of the name would inherit: mappings whose target does not exist, and
- * mailboxes without an owner. Also finds the rights of a removed group.
+ * mailboxes without an owner. Also finds the rights of a removed group, and two spellings of one name.
  * A repair deletes only the mailboxes of a name whose removal is on record.
  */
 #include "account/identity.h"
 #include "account/mapping/james_mappings.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/missing_target.h"
+#include "base/text/spelling.h"
+#include "base/utf8.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/hidden.h"
+#include "mailbox/name.h"
+#include "mailbox/separator.h"
 #include "store/account/user.h"
 
 static void count(struct ph_operation *op, const char *key)
@@ -80,13 +84,76 @@ static int check_groups(struct ph_operation *op)
     return result;
 }
 
-static int list_owners(struct ph_operation *op, json_t *owners)
+struct spellings {
+    struct ph_operation *op;
+    json_t *first; /* by the form in which the spellings are equal */
+};
+
+/* Returns another spelling with this KEY, or else NULL, and remembers NAME. */
+static const char *find_rival(const struct spellings *spellings, const char *key, const char *name)
 {
+    const char *rival = json_string_value(json_object_get(spellings->first, key));
+    if (rival == NULL) {
+        json_object_set_new_nocheck(spellings->first, key, json_string_nocheck(name));
+    }
+    return rival != NULL && strcmp(rival, name) != 0 ? rival : NULL;
+}
+
+static int check_spelling(struct ph_bytes address, void *ctx)
+{
+    const struct spellings *spellings = ctx;
+    struct ph_arena *arena = &spellings->op->arena;
+    if (ph_utf8_is_ascii(ph_bytes_first(address, ph_bytes_find(address, '@')))) {
+        return PH_OK;
+    }
+    const char *name = ph_arena_strdup(arena, address);
+    const char *rival = find_rival(spellings, ph_arena_strdup(arena, ph_address_key(address, arena)), name);
+    return rival == NULL
+               ? PH_OK
+               : report(spellings->op, "address-collision", address, PH_BYTES(""),
+                        ph_arena_printf(
+                            arena, "%s and %s differ only in case; each is reached by its exact spelling",
+                            rival, name),
+                        "rename or remove one of them");
+}
+
+static int check_source_spelling(const struct ph_mapping *mapping, void *ctx)
+{
+    return mapping->type == PH_MAPPING_FORWARD ? PH_OK : check_spelling(mapping->source, ctx);
+}
+
+static int check_folder_spelling(const struct spellings *spellings, struct ph_bytes owner,
+                                 struct ph_bytes name)
+{
+    struct ph_arena *arena = &spellings->op->arena;
+    if (!ph_unicode_has_other_form(name)) {
+        return PH_OK;
+    }
+    const char *key = ph_arena_printf(arena, "%s\n%s", ph_arena_strdup(arena, owner),
+                                      ph_arena_strdup(arena, ph_unicode_nfc(name, arena)));
+    if (find_rival(spellings, key, ph_arena_strdup(arena, name)) == NULL) {
+        return PH_OK;
+    }
+    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    ph_mailbox_name_format(name, ph_mailboxes_separator(spellings->op->admin->mailboxes), &shown);
+    const int result =
+        report(spellings->op, "mailbox-name-collision", owner, ph_buf_view(&shown),
+               "two mailboxes have this name in different Unicode normalization forms; both can be used",
+               "rename one of them in a mail program");
+    ph_buf_fini(&shown);
+    return result;
+}
+
+static int list_owners(const struct spellings *spellings, json_t *owners)
+{
+    struct ph_operation *op = spellings->op;
     struct ph_rows *rows = NULL;
     int result = ph_db_query_values(op->admin->db, PH_STMT_MIGRATE_MAILBOXES, NULL, 0, &rows, op->err);
     while (result >= 0 && (result = ph_rows_next(rows, op->err)) == 1) {
         struct ph_bytes owner;
+        struct ph_bytes name;
         if (ph_row_bytes(rows, 1, &owner)) {
+            result = ph_row_bytes(rows, 2, &name) ? check_folder_spelling(spellings, owner, name) : PH_OK;
             owner.len -= ph_hidden_is(owner) ? sizeof PH_HIDDEN_VAULT - 1 : 0;
             json_object_setn_new_nocheck(owners, (const char *)owner.ptr, owner.len, json_true());
         }
@@ -136,7 +203,15 @@ int ph_op_check_accounts(struct ph_operation *op)
     json_t *owners = json_object();
     int result = ph_op_check_mappings(op);
     result = result == PH_OK ? check_groups(op) : result;
-    result = result == PH_OK ? list_owners(op, owners) : result;
+    struct spellings spellings = {op, json_object()};
+    result = result == PH_OK
+                 ? ph_user_list(op->admin->accounts, PH_BYTES(""), check_spelling, &spellings, op->err)
+                 : result;
+    result = result == PH_OK ? ph_mapping_list(op->admin->accounts, PH_BYTES(""), check_source_spelling,
+                                               &spellings, op->err)
+                             : result;
+    result = result == PH_OK ? list_owners(&spellings, owners) : result;
+    json_decref(spellings.first);
     for (void *at = json_object_iter(owners); result == PH_OK && at != NULL;
          at = json_object_iter_next(owners, at)) {
         result = check_owner(op, ph_bytes_of(json_object_iter_key(at), json_object_iter_key_len(at)));

@@ -13,6 +13,7 @@
 #include "admin/operations/policy/journal_address.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/password/user_import.h"
+#include "base/text/spelling.h"
 #include "delivery/expand/recipient.h"
 
 static const char *text_of(struct ph_operation *op, struct ph_bytes text)
@@ -53,7 +54,7 @@ static bool has_postmaster(const struct ph_operation *op)
 
 static bool gets_mail_of(struct ph_operation *op, const char *address, struct ph_bytes user)
 {
-    return ph_bytes_ieq(ph_bytes_str(address), user) || is_only_recipient(op, address, user);
+    return ph_address_eq(ph_bytes_str(address), user) || is_only_recipient(op, address, user);
 }
 
 const char *ph_op_postmaster_address(struct ph_operation *op, struct ph_bytes user)

@@ -10,6 +10,7 @@
 #include "account/address.h"
 #include "account/customers.h"
 #include "account/domain_settings.h"
+#include "account/user_name.h"
 #include "admin/account/user_adding.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/lifecycle.h"
@@ -87,6 +88,8 @@ static int check_user(const struct ph_admin *admin, struct user *user)
     struct ph_error *err = &user->error;
     user->has_password = text.password.len > 0;
     int result = ph_address_canonical(text_of(user, "user"), &user->arena, &user->row.name, err);
+    result =
+        result == PH_OK ? ph_address_respell(admin->accounts, &user->row.name, &user->arena, err) : result;
     if (result == PH_OK) {
         result = ph_display_name_check(text_of(user, "display_name"), err);
     }

@@ -5,11 +5,7 @@
  */
 #include "account/unicode.h"
 #include "admin/operations/operations-private.h"
-#include "delivery/newline.h"
-#include "mime/charset.h"
 #include "smtp/path.h"
-
-enum { PIECE_BYTES = 32768 };
 
 /* Says of every recipient that cannot be, in one text; the class is the last one's, with the temporary ones first. */
 static int add_recipients(struct ph_operation *op, struct ph_delivery *delivery)
@@ -44,50 +40,27 @@ static int add_recipients(struct ph_operation *op, struct ph_delivery *delivery)
     return worst;
 }
 
-/* Windows programs mark UTF-16 files in this way. */
-static bool is_utf16(struct ph_bytes start)
+struct message_file {
+    ph_message_writer *write;
+    void *ctx;
+    bool is_in_line;
+};
+
+static int pass_lines(void *ctx, struct ph_bytes lines, struct ph_error *err)
 {
-    return ph_bytes_starts(start, PH_BYTES("\xFF\xFE")) || ph_bytes_starts(start, PH_BYTES("\xFE\xFF"));
+    struct message_file *file = ctx;
+    file->is_in_line = lines.len > 0 ? lines.ptr[lines.len - 1] != '\n' : file->is_in_line;
+    return file->write(file->ctx, lines, err);
 }
 
-int ph_op_read_message(struct ph_operation *op, uint64_t offset, ph_op_message_writer *write, void *ctx)
+int ph_op_read_message(struct ph_operation *op, uint64_t offset, ph_message_writer *write, void *ctx)
 {
     struct ph_spool *content = op->request->content;
-    struct ph_buf converted = PH_BUF((size_t)2 * PIECE_BYTES);
-    struct ph_buf lines = PH_BUF((size_t)4 * PIECE_BYTES);
-    uint8_t *piece = ph_arena_alloc(&op->arena, PIECE_BYTES);
-    struct ph_newline newline = {0};
-    struct ph_charset utf16 = {0};
-    bool converts = false;
-    uint8_t last = '\n';
-    int result = PH_OK;
-    for (uint64_t at = offset; result == PH_OK && content != NULL && at < content->size; at += PIECE_BYTES) {
-        uint64_t left = content->size - at;
-        struct ph_bytes text = ph_bytes_of(piece, left < PIECE_BYTES ? (size_t)left : PIECE_BYTES);
-        result = ph_spool_read(content, at, piece, text.len, op->err);
-        if (result != PH_OK) {
-            break;
-        }
-        converts =
-            converts || (at == offset && is_utf16(text) && ph_charset_open(&utf16, PH_BYTES("utf-16")));
-        if (converts) {
-            ph_buf_clear(&converted);
-            ph_charset_convert(&utf16, text, &converted);
-            text = ph_buf_view(&converted);
-        }
-        text = ph_bytes_from(text, at == offset ? ph_message_prefix_len(text) : 0);
-        ph_buf_clear(&lines);
-        ph_newline_convert(&newline, text, &lines);
-        last = text.len > 0 ? text.ptr[text.len - 1] : last;
-        result = write(ctx, ph_buf_view(&lines), op->err);
-    }
-    if (result == PH_OK && last != '\n') {
-        result = write(ctx, PH_BYTES("\r\n"), op->err);
-    }
-    ph_charset_close(&utf16);
-    ph_buf_fini(&converted);
-    ph_buf_fini(&lines);
-    return result;
+    struct message_file file = {write, ctx, false};
+    const int result = content == NULL ? PH_OK
+                                       : ph_message_open_spool(content, offset, PH_OPEN_TO_STORE, pass_lines,
+                                                               &file, op->err);
+    return result == PH_OK && file.is_in_line ? write(ctx, PH_BYTES("\r\n"), op->err) : result;
 }
 
 static int write_to_delivery(void *ctx, struct ph_bytes lines, struct ph_error *err)

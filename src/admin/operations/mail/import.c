@@ -21,12 +21,14 @@
 #include "admin/account/name_claim.h"
 #include "admin/account/user_record.h"
 #include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/mail/import_setting.h"
 #include "admin/operations/operations-private.h"
 #include "auth/password/user_import.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/tree/defaults.h"
 #include "mailbox/tree/subscriptions.h"
+#include "mailbox/tree/uses.h"
 #include "migrate/import_match.h"
 #include "migrate/import_store.h"
 #include "migrate/import_sweep.h"
@@ -100,6 +102,11 @@ int ph_op_import_begin(struct ph_operation *op)
                                   (into.is_dry ? PH_ADOPT_DRY : 0U) |
                                       (is_set(op, "restores") ? PH_ADOPT_RESTORE : 0U),
                                   &op->arena, &adoption, op->err);
+    }
+    const unsigned use =
+        ph_use_find(ph_bytes_str(json_string_value(json_object_get(op->request->arguments, "use"))));
+    if (result == PH_OK && use != 0 && !into.is_dry) {
+        result = ph_op_import_folder_use(op, &adoption, use);
     }
     if (result == PH_OK) {
         const char separator = ph_mailboxes_separator(op->admin->mailboxes);

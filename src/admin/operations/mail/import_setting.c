@@ -9,8 +9,11 @@
 #include "base/mem.h"
 #include "mailauth/keys.h"
 #include "mailauth/signer.h"
+#include "mailbox/name.h"
+#include "mailbox/tree/adopt.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/quota.h"
+#include "mailbox/view/view.h"
 #include "store/account/dkim_key.h"
 
 static int64_t number_of(const struct ph_operation *op, const char *name)
@@ -231,6 +234,61 @@ static int import_use(struct ph_operation *op)
     struct ph_plan plan;
     ph_plan_init(&plan, &op->arena);
     result = ph_uses_set(mailboxes, &access, &search.wanted, present | use, &plan, op->err);
+    return result == PH_OK ? ph_db_apply(op->admin->db, &plan, op->err) : result;
+}
+
+struct holder_search {
+    struct ph_uses uses;
+    unsigned use;
+    struct ph_arena *arena;
+    struct ph_mailbox holder;
+};
+
+static int see_uses(const struct ph_mailbox *mailbox, void *ctx)
+{
+    ph_uses_see(&((struct holder_search *)ctx)->uses, mailbox);
+    return PH_OK;
+}
+
+static int find_holder(const struct ph_mailbox *mailbox, void *ctx)
+{
+    struct holder_search *search = ctx;
+    if ((ph_uses_of(&search->uses, &mailbox->id) & search->use) != 0) {
+        search->holder =
+            (struct ph_mailbox){mailbox->id, ph_arena_bytes(search->arena, mailbox->user),
+                                ph_arena_bytes(search->arena, mailbox->name), mailbox->uid_validity};
+    }
+    return PH_OK;
+}
+
+int ph_op_import_folder_use(struct ph_operation *op, const struct ph_adoption *adoption, unsigned use)
+{
+    struct ph_mailboxes *mailboxes = op->admin->mailboxes;
+    const struct ph_mailbox *mailbox = &adoption->mailbox;
+    struct ph_access access = ph_op_access(op);
+    struct holder_search search = {.use = use, .arena = &op->arena};
+    struct ph_view_status status = {0};
+    access.user = mailbox->user;
+    if (!ph_uses_are_possible(use) || ph_mailbox_name_is_inbox(mailbox->name)) {
+        return PH_OK;
+    }
+    int result = ph_uses_read(mailboxes, &access, &search.uses, op->err);
+    result = result == PH_OK ? ph_mailbox_list(mailboxes, &access, access.user, see_uses, &search, op->err)
+                             : result;
+    if (result == PH_OK && ph_uses_is_settled(&search.uses, use)) {
+        result = adoption->exists
+                     ? PH_OK
+                     : ph_mailbox_list(mailboxes, &access, access.user, find_holder, &search, op->err);
+        if (result == PH_OK && search.holder.name.len > 0) {
+            result = ph_mailbox_status(mailboxes, &access, &search.holder, false, &status, op->err);
+        }
+        if (search.holder.name.len == 0 || status.messages > 0) {
+            return result;
+        }
+    }
+    struct ph_plan plan;
+    ph_plan_init(&plan, &op->arena);
+    ph_uses_put(mailbox->user, use, &mailbox->id, &plan);
     return result == PH_OK ? ph_db_apply(op->admin->db, &plan, op->err) : result;
 }
 

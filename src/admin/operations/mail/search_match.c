@@ -8,6 +8,7 @@
 #include "admin/operations/accounts/address_pattern.h"
 #include "admin/operations/mail/search_journal.h"
 #include "base/quantity.h"
+#include "base/text/spelling.h"
 #include "base/utf8.h"
 #include "imap/search/search.h"
 #include "mailbox/name.h"
@@ -39,10 +40,10 @@ static int read_folded(struct ph_operation *op, const char *key, struct ph_bytes
     struct ph_bytes given = {0};
     struct ph_buf folded = PH_BUF(FOLDED_BYTES_MAX);
     const int result = ph_op_text_or(op, key, PH_BYTES(""), &given);
-    ph_fold(given, &folded);
+    ph_search_needle(given, &folded);
     *out_folded = ph_arena_bytes(&op->arena, ph_buf_view(&folded));
     ph_buf_fini(&folded);
-    return result == PH_OK && given.len > 0 && ph_bytes_trim(*out_folded).len == 0
+    return result == PH_OK && ph_search_needle_is_invisible(*out_folded)
                ? ph_fail(op->err, PH_EINVALID, "%s: expected a text with visible characters", key)
                : result;
 }
@@ -130,7 +131,7 @@ bool ph_search_is_in_range(const struct ph_search_criteria *criteria, int64_t da
 
 bool ph_search_is_in_mailbox(struct ph_bytes wanted, struct ph_bytes name)
 {
-    return wanted.len == 0 || ph_bytes_eq(wanted, name);
+    return wanted.len == 0 || ph_unicode_eq(wanted, name);
 }
 
 static bool row_matches(const struct ph_search_criteria *criteria, const struct ph_message_row *row)

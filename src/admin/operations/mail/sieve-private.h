@@ -26,7 +26,7 @@ struct ph_op_message {
 
 void ph_op_message_init(struct ph_operation *op, struct ph_op_message *message);
 /* Appends to CTX, a struct ph_op_message. */
-ph_op_message_writer ph_op_message_write;
+ph_message_writer ph_op_message_write;
 /* Describes MESSAGE for ph_filter_run, with the envelope that its header shows. Texts are in ARENA. */
 int ph_op_message_describe(struct ph_op_message *message, struct ph_arena *arena,
                            struct ph_filter_message *out_message, struct ph_error *err) PH_MUST_USE;

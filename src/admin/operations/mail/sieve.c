@@ -1,63 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores, reads and activates a user's Sieve scripts. */
 #include "admin/operations/mail/sieve-private.h"
+#include "base/text/small_file.h"
 #include "base/utf8.h"
 #include "mailbox/user/scripts.h"
-#include "mime/charset.h"
 
 /* A file may be larger than its script: UTF-16 and UTF-32 are converted. */
 enum { FILE_BYTES_MAX = 4 * PH_SIEVE_SCRIPT_BYTES_MAX + 4 };
 
 /* ---- From a file to a script ---- */
 
-static const char *find_wide_charset(struct ph_bytes file)
-{
-    if (ph_bytes_starts(file, PH_BYTES("\xFF\xFE")) || ph_bytes_starts(file, PH_BYTES("\xFE\xFF"))) {
-        return "utf-16";
-    }
-    /* A script starts with an ASCII character and has no NUL. */
-    if (file.len >= 4 && file.len % 2 == 0 && (file.ptr[0] == 0) != (file.ptr[1] == 0) &&
-        (file.ptr[0] == 0) == (file.ptr[2] == 0) && (file.ptr[1] == 0) == (file.ptr[3] == 0)) {
-        return file.ptr[0] == 0 ? "utf-16be" : "utf-16le";
-    }
-    return NULL;
-}
-
-static struct ph_bytes to_utf8(struct ph_bytes file, struct ph_arena *arena)
-{
-    const char *name = find_wide_charset(file);
-    struct ph_charset charset = {0};
-    struct ph_buf converted = PH_BUF(3 * file.len + 16);
-    if (name != NULL && ph_charset_open(&charset, ph_bytes_str(name))) {
-        ph_charset_convert(&charset, file, &converted);
-        ph_charset_finish(&charset, &converted);
-        file = ph_arena_bytes(arena, ph_buf_view(&converted));
-    }
-    ph_charset_close(&charset);
-    ph_buf_fini(&converted);
-    return file;
-}
-
-/* Removes what editors add to a text: a byte order mark, a final Ctrl-Z, and line ends other than LF and CRLF. */
 static struct ph_bytes normalize(struct ph_bytes file, struct ph_arena *arena)
 {
-    struct ph_bytes text = to_utf8(file, arena);
-    while (ph_bytes_starts(text, PH_BYTES("\xEF\xBB\xBF"))) {
-        text = ph_bytes_from(text, 3);
-    }
-    if (text.len > 0 && text.ptr[text.len - 1] == 0x1A) {
-        text.len--;
-    }
-    const bool has_lf = ph_bytes_find(text, '\n') < text.len;
-    uint8_t *out = ph_arena_alloc(arena, text.len + 1);
-    size_t len = 0;
-    for (size_t at = 0; at < text.len; at++) {
-        const bool is_doubled_cr = ph_bytes_starts(ph_bytes_from(text, at), PH_BYTES("\r\r\n"));
-        if (!is_doubled_cr) {
-            out[len++] = !has_lf && text.ptr[at] == '\r' ? (uint8_t)'\n' : text.ptr[at];
-        }
-    }
-    return ph_bytes_of(out, len);
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    ph_buf_bytes(&text, file);
+    ph_text_normalize(&text, PH_TEXT_KEEP_CRLF);
+    file = text.len == 0 ? PH_BYTES("") : ph_arena_bytes(arena, ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return file;
 }
 
 /* Reads the first LEN bytes of the request's content as a script. */

@@ -38,8 +38,8 @@ int ph_op_vacation_show(struct ph_operation *op)
                : result;
 }
 
-/* "2026-12-24T12:00:00Z", or "2026-12-24", which is its beginning in UTC. 0 where it is missing. */
-static int take_date(struct ph_operation *op, const char *key, int64_t *out_unix_ms)
+/* "2026-12-24T12:00:00Z", or "2026-12-24", which is at the time DAY_TIME of that day. 0 where it is missing. */
+static int take_date(struct ph_operation *op, const char *key, const char *day_time, int64_t *out_unix_ms)
 {
     enum { DAY_LEN = 10 };
     struct ph_bytes text;
@@ -49,7 +49,7 @@ static int take_date(struct ph_operation *op, const char *key, int64_t *out_unix
         return result;
     }
     const char *whole = ph_arena_printf(&op->arena, "%.*s%s", (int)(text.len > 60 ? 60 : text.len),
-                                        (const char *)text.ptr, text.len == DAY_LEN ? "T00:00:00Z" : "");
+                                        (const char *)text.ptr, text.len == DAY_LEN ? day_time : "");
     return ph_rfc3339_parse(whole, out_unix_ms, NULL) && *out_unix_ms > 0
                ? PH_OK
                : ph_fail(op->err, PH_EINVALID,
@@ -92,8 +92,8 @@ int ph_op_vacation_set(struct ph_operation *op)
                                        !json_is_false(json_object_get(op->request->arguments, "away"))};
     struct ph_bytes user;
     int result = ph_op_user(op, &user);
-    result = result == PH_OK ? take_date(op, "from", &vacation.from_ms) : result;
-    result = result == PH_OK ? take_date(op, "until", &vacation.to_ms) : result;
+    result = result == PH_OK ? take_date(op, "from", "T00:00:00Z", &vacation.from_ms) : result;
+    result = result == PH_OK ? take_date(op, "until", "T23:59:59Z", &vacation.to_ms) : result;
     result = result == PH_OK ? take_text(op, "subject", &vacation.subject) : result;
     result = result == PH_OK ? take_text(op, "html", &vacation.html) : result;
     result = result == PH_OK ? take_content(op, &vacation.text) : result;

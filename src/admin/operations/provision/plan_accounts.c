@@ -5,8 +5,16 @@
 #include "account/address.h"
 #include "account/customers.h"
 #include "account/domain_settings.h"
+#include "account/user_name.h"
 #include "auth/credential/valid_after.h"
 #include "store/account/user.h"
+
+static int stored_address(struct ph_operation *op, struct ph_bytes text, struct ph_bytes *out_address,
+                          struct ph_error *err)
+{
+    const int result = ph_address_canonical(text, &op->arena, out_address, err);
+    return result == PH_OK ? ph_address_respell(op->admin->accounts, out_address, &op->arena, err) : result;
+}
 
 struct section {
     struct ph_provision_plan *plan;
@@ -355,8 +363,7 @@ void ph_provision_plan_users(struct ph_provision_plan *plan, const json_t *root)
         struct ph_bytes address = {0};
         ph_provision_check_keys(plan, node, key, section.keys, section.key_count);
         check_user_keys(plan, node);
-        if (ph_provision_check(plan, node, key,
-                               ph_address_canonical(ph_bytes_str(key), &op->arena, &address, op->err))) {
+        if (ph_provision_check(plan, node, key, stored_address(op, ph_bytes_str(key), &address, op->err))) {
             const char *name = ph_arena_strdup(&op->arena, address);
             users[i] =
                 (struct owner){ph_provision_is_first(plan, plan->users, name, node) ? node : NULL, name};
@@ -406,9 +413,8 @@ static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, c
     for (size_t i = 0; i < json_array_size(wanted); i++) {
         const json_t *item = json_array_get(wanted, i);
         struct ph_bytes address = {0};
-        if (!ph_provision_check(
-                plan, item, "shared_with",
-                ph_address_canonical(ph_json_bytes(item, "text"), &op->arena, &address, op->err))) {
+        if (!ph_provision_check(plan, item, "shared_with",
+                                stored_address(op, ph_json_bytes(item, "text"), &address, op->err))) {
             continue;
         }
         const char *name = ph_arena_strdup(&op->arena, address);
@@ -430,8 +436,8 @@ void ph_provision_plan_shared_mailboxes(struct ph_provision_plan *plan, const js
         const json_t *user = json_array_get(entries, i);
         const json_t *node = ph_node_get(user, "shared_with");
         struct ph_bytes address = {0};
-        if (node != NULL && ph_address_canonical(ph_bytes_str(ph_json_text_or_empty(user, "key")),
-                                                 &plan->op->arena, &address, NULL) == PH_OK) {
+        if (node != NULL && stored_address(plan->op, ph_bytes_str(ph_json_text_or_empty(user, "key")),
+                                           &address, NULL) == PH_OK) {
             plan_grantees(plan, ph_arena_strdup(&plan->op->arena, address), node);
         }
     }

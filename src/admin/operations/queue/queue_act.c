@@ -2,6 +2,7 @@
 /* `queue retry`, `hold`, `release` and `delete`, for messages named by id or selected by a filter. Each page is one batch. */
 #include "admin/operations/queue/queue-private.h"
 #include "base/future.h"
+#include "base/text/spelling.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/outgoing/sending.h"
 #include "jmap/account/submission_track.h"
@@ -77,7 +78,7 @@ static bool is_incoming(const struct run *run, const struct ph_queue_message *me
         return ph_op_subject_had(&run->filter.subject, ph_bytes_str(owner), message->queued_us, false);
     }
     return message->origin.entry != PH_ENTRY_VACATION && message->origin.entry != PH_ENTRY_NOTIFY &&
-           !ph_bytes_ieq(ph_bytes_str(message->sender), ph_bytes_str(owner)) &&
+           !ph_address_eq(ph_bytes_str(message->sender), ph_bytes_str(owner)) &&
            strcmp(message->origin.trace, id) != 0;
 }
 

@@ -12,7 +12,7 @@
 #include "app/cli/output/terminal.h"
 #include "app/cli/sendmail/sendmail.h"
 #include "base/mem.h"
-#include "delivery/newline.h"
+#include "mime/newline.h"
 
 enum { TIMEOUT_SECONDS = 600, PIECE_BYTES = 16384 };
 

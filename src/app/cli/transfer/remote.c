@@ -10,6 +10,7 @@
 #include "app/cli/input.h"
 #include "app/cli/output/terminal.h"
 #include "base/mem.h"
+#include "base/text/small_file.h"
 
 enum { TIMEOUT_S = 120, TIMEOUT_MAX_S = 86400 };
 
@@ -28,18 +29,6 @@ static int find_timeout(const struct ph_cli_call *call, unsigned *out_ms, struct
     return PH_OK;
 }
 
-static int check_secret(FILE *file, const char *path, struct ph_error *err)
-{
-    struct stat info;
-    if (fstat(fileno(file), &info) != 0) {
-        return ph_fail_errno(err, PH_EINVALID, errno, "%.180s", path);
-    }
-    return (info.st_mode & S_IROTH) == 0
-               ? PH_OK
-               : ph_fail(err, PH_EDENIED, "%.180s: contains passwords and is world-readable: run chmod o-r",
-                         path);
-}
-
 static int find_password(const struct ph_cli_call *call, struct ph_buf *password, struct ph_error *err)
 {
     const char *path = call->values[PH_CLI_PASSWORD_FILE];
@@ -49,22 +38,11 @@ static int find_password(const struct ph_cli_call *call, struct ph_buf *password
                    ? ph_fail(err, PH_EINVALID, "expected a password, found none")
                    : result;
     }
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return ph_fail_errno(err, PH_EINVALID, errno, "%.180s", path);
-    }
-    setvbuf(file, NULL, _IONBF, 0);
-    int result = check_secret(file, path, err);
-    int c = 0;
-    while (result == PH_OK && (c = fgetc(file)) != EOF && c != '\n') {
-        ph_buf_byte(password, (uint8_t)c);
-    }
-    fclose(file);
-    password->len -= password->len > 0 && password->ptr[password->len - 1] == '\r' ? 1 : 0;
-    if (result == PH_OK && (password->len == 0 || password->has_overflowed)) {
-        result =
-            ph_fail(err, PH_EINVALID, "%.180s: the first line is empty or too long for a password", path);
-    }
+    const size_t size = password->max;
+    char *line = (char *)ph_buf_reserve(password, size);
+    const int result = ph_small_file_line(
+        &(struct ph_small_file){path, .unreadable = PH_EINVALID, .secret = "passwords"}, line, size, err);
+    password->len = strlen(line);
     return result;
 }
 
@@ -143,19 +121,10 @@ json_t *ph_cli_text(const char *text)
 
 static int read_map(const char *path, struct ph_buf *out, bool *out_is_secret, struct ph_error *err)
 {
-    FILE *in = fopen(path, "re");
-    if (in == NULL) {
-        return ph_fail_errno(err, PH_EINVALID, errno, "%.180s", path);
-    }
-    *out_is_secret = check_secret(in, path, NULL) == PH_OK;
-    uint8_t piece[8192];
-    size_t got;
-    while ((got = fread(piece, 1, sizeof piece, in)) > 0) {
-        ph_buf_append(out, piece, got);
-    }
-    bool is_whole = ferror(in) == 0 && !out->has_overflowed;
-    fclose(in);
-    return is_whole ? PH_OK : ph_fail(err, PH_EINVALID, "%.180s: the file is unreadable or too large", path);
+    struct stat info;
+    *out_is_secret = stat(path, &info) == 0 && (info.st_mode & S_IROTH) == 0;
+    return ph_small_file_read(
+        &(struct ph_small_file){path, .max_bytes = MAP_BYTES_MAX, .unreadable = PH_EINVALID}, out, err);
 }
 
 /* One account of LINE; *OUT_MEMORY is its texts. False: a comment, or nothing. */
@@ -178,7 +147,8 @@ static bool parse_line(struct ph_bytes line, struct ph_cli_account *out, char *o
 int ph_cli_map_each(const char *file, int (*each)(void *ctx, const struct ph_cli_account *account), void *ctx,
                     struct ph_error *err)
 {
-    struct ph_buf map = PH_BUF(MAP_BYTES_MAX);
+    struct ph_buf map;
+    bool has_account = false;
     bool is_secret = false;
     int worst = read_map(file, &map, &is_secret, err);
     struct ph_bytes rest = ph_buf_view(&map);
@@ -186,12 +156,12 @@ int ph_cli_map_each(const char *file, int (*each)(void *ctx, const struct ph_cli
     for (size_t number = 1; ended == PH_OK && rest.len > 0; number++) {
         size_t end = ph_bytes_find(rest, '\n');
         struct ph_bytes line = ph_bytes_first(rest, end);
-        line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r' ? 1 : 0;
         rest = ph_bytes_from(rest, end + 1);
         struct ph_cli_account account;
         char *memory[2] = {NULL, NULL};
         const char *trouble = NULL;
         if (parse_line(line, &account, memory)) {
+            has_account = true;
             trouble = account.path[0] == '\0' ? "expected a user and a path"
                       : account.password.len > 0 && !is_secret
                           ? "contains a password, but the file is world-readable: run chmod o-r"
@@ -208,5 +178,6 @@ int ph_cli_map_each(const char *file, int (*each)(void *ctx, const struct ph_cli
         free(memory[1]);
     }
     ph_buf_wipe(&map);
-    return worst;
+    return worst == PH_OK && !has_account ? ph_fail(err, PH_EINVALID, "%.180s: the map has no accounts", file)
+                                          : worst;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "delivery/newline.h"
+#include "mime/newline.h"
 
 #include "base/scan.h"
 #include "mime/header.h"

@@ -3,8 +3,8 @@
  * Lines of a local program (LF) made lines of mail (CRLF). A CRLF that is there already stays one, and so does a CR
  * alone; it does not matter how the text is cut into pieces. A last line without an end stays without.
  */
-#ifndef PH_DELIVERY_NEWLINE_H
-#define PH_DELIVERY_NEWLINE_H
+#ifndef PH_MIME_NEWLINE_H
+#define PH_MIME_NEWLINE_H
 
 #include "base/buf.h"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "delivery/newline.h"
+#include "mime/newline.h"
 
 static void check(struct ph_bytes text, struct ph_bytes wanted)
 {

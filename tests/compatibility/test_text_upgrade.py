@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What 0.2.0 indexed, previewed, threaded and named stays right after an upgrade, and becomes better."""
+
+import contextlib
+import json
+import unicodedata
+
+import pytest
+import stores
+from scenario import ALICE, PASSWORD, connect_jmap
+from support.account import Account
+from support.imap import Client
+from support.posthouse import BINARY
+from support.releases import THIRD, release_binary
+from test_rolling_upgrade import await_value
+
+pytestmark = pytest.mark.long
+
+NEWSLETTER = b'Message-ID: <1@x>\r\nSubject: Plan\r\nContent-Type: text/html; charset=utf-8\r\n\r\n<td a="1"">J\xc3\xa9r\xc3\xb4me\r\n saves\r\n'
+REPLY = "References: <1@x>\r\nSubject: 回复：Plan\r\n\r\nYes\r\n".encode()
+FOLDERS = [unicodedata.normalize(form, name).encode() for form, name in (("NFC", "Café"), ("NFD", "Café"), ("NFD", "Büro"))]
+
+
+def emails(server):
+    with connect_jmap(server, ALICE) as jmap:
+        ids = jmap.call("Email/query")["ids"]
+        return {one["id"]: one for one in jmap.call("Email/get", ids=ids, properties=["threadId", "preview"])["list"]}
+
+
+@contextlib.contextmanager
+def imap_of(server):
+    with Client(server.address("imap"), ALICE, PASSWORD) as imap:
+        imap.command(b"ENABLE UTF8=ACCEPT")
+        imap.select(b"INBOX")
+        yield imap
+
+
+@pytest.mark.parametrize("engine", ["sqlite", "encrypted", "deferred", "lwt"])
+def test_a_store_of_the_last_release(engine, tmp_path):
+    with contextlib.ExitStack() as stack:
+        settings = {"store": {"encryption_key_file": str(tmp_path / "key")}} if engine == "encrypted" else {}
+        if engine in ("deferred", "lwt"):
+            cassandra = stack.enter_context(stores.connect_cassandra())
+            settings = cassandra.settings(engine, cassandra.new_keyspace_name())
+        server = stack.enter_context(contextlib.closing(stores.make_server(settings, release_binary(THIRD))))
+        if engine == "encrypted":
+            server.cli("key", "generate", tmp_path / "key")
+        if "cassandra" in settings:
+            server.cli("schema", "create", "--replication", f"{stores.DATACENTER}=1", timeout=600)
+        server.start().domain_add("example.org")
+        for user in (ALICE, "Ülla@example.org", "ülla@example.org"):
+            server.user_add(user, PASSWORD)
+        Account(server, ALICE, PASSWORD).deliver(NEWSLETTER, REPLY)
+        with imap_of(server) as imap:
+            for number, folder in enumerate(FOLDERS):
+                imap.command(b'CREATE "%s"' % folder)
+                for _ in range(number):
+                    imap.append(b'"%s"' % folder, b"Subject: filed\r\n\r\nx\r\n")
+            server.cli("index", "rebuild", timeout=300)
+            assert imap.search(b'SEARCH BODY "saves"') == []
+        before = emails(server)
+        server.stop()
+
+        server.binary = BINARY
+        if "cassandra" in settings:
+            server.cli("schema", "upgrade", timeout=600)
+            server.cli("schema", "finalize", timeout=300)
+        server.start()
+        with imap_of(server) as imap:
+            assert imap.search(b'SEARCH BODY "jerome saves"') == [1]
+            await_value(lambda: "Jérôme saves" in [one["preview"] for one in emails(server).values()], True)
+            for folder, count in zip([*FOLDERS, "Büro".encode()], (0, 1, 2, 2), strict=True):
+                imap.select(b'"%s"' % folder)
+                assert len(imap.mailbox.uids()) == count
+        with imap_of(server) as imap:
+            imap.command(b"FETCH 1 PREVIEW")
+            assert imap.fetched[0][1][b"PREVIEW"].decode() == "Jérôme saves"
+
+        Account(server, ALICE, PASSWORD).deliver(REPLY)
+        after = emails(server)
+        [new] = after.keys() - before.keys()
+        assert all(after[key]["threadId"] == one["threadId"] for key, one in before.items())
+        assert after[new]["threadId"] == next(one["threadId"] for one in after.values() if one["preview"] == "Jérôme saves")
+
+        server.deliver(REPLY, "Ülla@example.org")
+        found = server.cli("check", "--wait", "1", check=False, timeout=300).stdout.decode()
+        assert "address-collision" in found and "mailbox-name-collision" in found and "index" not in found
+        shown = [json.loads(server.cli("--json", "user", "show", user).stdout)["user"] for user in ("Ülla@example.org", "ülla@example.org")]
+        assert shown == ["Ülla@example.org", "ülla@example.org"]
