@@ -130,7 +130,7 @@ enum { PREFIX_BYTES_MAX = 48 };
 static struct ph_bytes without_counter(struct ph_bytes word)
 {
     while (word.len > 0 && word.ptr[word.len - 1] != '\0' &&
-           strchr("0123456789[]()^* ", word.ptr[word.len - 1]) != NULL) {
+           strchr("0123456789[]()^*. ", word.ptr[word.len - 1]) != NULL) {
         word.len--;
     }
     return word;

@@ -28,7 +28,8 @@ struct ph_bytes ph_line_repair(struct ph_line_repair *repair, struct ph_bytes te
 struct opening {
     bool is_begun;
     bool is_utf16;
-    bool has_cr_lines; /* as the classic Mac OS wrote them */
+    bool has_cr_lines;  /* as the classic Mac OS wrote them */
+    bool has_double_cr; /* after a second conversion to CRLF */
     struct ph_charset charset;
     struct ph_line_repair repair;
     struct ph_buf text;
@@ -63,15 +64,21 @@ static struct ph_bytes open_piece(struct opening *opening, struct ph_bytes piece
         piece = ph_buf_view(&opening->text);
     }
     if (is_first) {
+        opening->has_double_cr =
+            ph_bytes_starts(ph_bytes_from(piece, ph_bytes_find(piece, '\r')), PH_BYTES("\r\r\n")) &&
+            ph_bytes_find(piece, '\r') < ph_bytes_find(piece, '\n');
         opening->has_cr_lines =
             ph_bytes_find(piece, '\n') == piece.len && ph_bytes_find(piece, '\r') + 1 < piece.len;
     }
-    if (opening->has_cr_lines) {
+    if (opening->has_cr_lines || opening->has_double_cr) {
+        size_t len = 0;
         ph_buf_append(&opening->text, piece.ptr, opening->is_utf16 ? 0 : piece.len);
         for (size_t i = 0; i < opening->text.len; i++) {
-            opening->text.ptr[i] = opening->text.ptr[i] == '\r' ? (uint8_t)'\n' : opening->text.ptr[i];
+            const bool is_cr = opening->text.ptr[i] == '\r';
+            opening->text.ptr[len] = is_cr ? (uint8_t)'\n' : opening->text.ptr[i];
+            len += !(is_cr && opening->has_double_cr);
         }
-        piece = ph_buf_view(&opening->text);
+        piece = ph_bytes_of(opening->text.ptr, len);
     }
     return ph_line_repair(&opening->repair, ph_bytes_from(piece, is_first ? ph_message_prefix_len(piece) : 0),
                           &opening->lines);

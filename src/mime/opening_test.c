@@ -23,6 +23,7 @@ static void test_every_spelling_gives_one_message(void **state)
     check(PH_BYTES("A: b\r\n\r\nc\r\n"), message);
     check(PH_BYTES("A: b\n\nc\n"), message);
     check(PH_BYTES("A: b\r\rc\r"), message);
+    check(PH_BYTES("A: b\r\r\n\r\r\nc\r\r\n"), message);
     check(PH_BYTES("A: b\r\n\nc\n"), message);
     check(PH_BYTES("\xEF\xBB\xBF"
                    "From ann Mon Jan  1 00:00:00 2024\nA: b\n\nc\n"),

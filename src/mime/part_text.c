@@ -29,12 +29,42 @@ void ph_part_text_open(struct ph_part_text *text, const struct ph_part *part, en
     if (text->converts) {
         (void)ph_mime_param_get(&part->params, PH_BYTES("charset"), &charset);
         text->is_known &= ph_charset_open(&text->charset, charset) || charset.len == 0;
+        text->looks_for_charset = charset.len == 0 && ph_part_is_html(part);
     }
     if (form == PH_PART_VISIBLE && ph_part_is_html(part)) {
         text->layout = PH_PART_HTML;
     } else if (form == PH_PART_VISIBLE && has_param(part, PH_BYTES("format"), PH_BYTES("flowed"))) {
         text->layout = PH_PART_FLOWED;
         text->flowed.deletes_space = has_param(part, PH_BYTES("delsp"), PH_BYTES("yes"));
+    }
+}
+
+/* Opens the charset that a meta element at the START of HTML names. */
+static void find_charset(struct ph_part_text *text, struct ph_bytes start)
+{
+    enum { PRESCAN_BYTES = 1024 }; /* WHATWG HTML, section 13.2.3.2 */
+    const struct ph_bytes key = PH_BYTES("charset=");
+    bool is_in_meta = false;
+    text->looks_for_charset = false;
+    for (start = ph_bytes_first(start, PRESCAN_BYTES); start.len > 0; start = ph_bytes_from(start, 1)) {
+        is_in_meta = ph_bytes_istarts(start, PH_BYTES("<meta")) || (is_in_meta && start.ptr[0] != '>');
+        if (!is_in_meta || !ph_bytes_istarts(start, key)) {
+            continue;
+        }
+        struct ph_bytes name = ph_bytes_from(start, key.len);
+        name = ph_bytes_from(name, name.len > 0 && strchr("\"'", name.ptr[0]) != NULL ? 1 : 0);
+        size_t len = 0;
+        while (len < name.len && strchr("\"' ;/>", name.ptr[len]) == NULL) {
+            len++;
+        }
+        /* The guess reads UTF-8 and Latin-1 better than a label does, which is often wrong. UTF-16 has no such bytes. */
+        name = ph_bytes_first(name, len);
+        if (!ph_bytes_istarts(name, PH_BYTES("utf")) &&
+            !ph_bytes_has_word(PH_BYTES("us-ascii iso-8859-1 windows-1252"), name)) {
+            ph_charset_close(&text->charset);
+            (void)ph_charset_open(&text->charset, name);
+        }
+        return;
     }
 }
 
@@ -64,6 +94,9 @@ void ph_part_text_feed(struct ph_part_text *text, struct ph_bytes content, bool 
             ph_transfer_finish(&text->transfer, bytes);
         }
         content = ph_buf_view(bytes);
+    }
+    if (text->looks_for_charset) {
+        find_charset(text, content);
     }
     if (text->converts) {
         ph_charset_convert(&text->charset, content, source);

@@ -21,6 +21,7 @@ enum ph_part_form {
 struct ph_part_text {
     bool is_known; /* its transfer encoding and its charset */
     bool converts;
+    bool looks_for_charset; /* in the first piece */
     enum { PH_PART_AS_IS, PH_PART_HTML, PH_PART_FLOWED } layout;
     struct ph_transfer transfer;
     struct ph_charset charset; /* `has_faults` is for the caller */

@@ -102,8 +102,8 @@ static bool read_part(const struct ph_part *part, void *ctx)
 {
     struct making *making = ctx;
     struct ph_part_text text;
-    size_t piece = FIRST_PIECE_BYTES;
     ph_part_text_open(&text, part, PH_PART_VISIBLE);
+    size_t piece = text.looks_for_charset ? 8 * FIRST_PIECE_BYTES : FIRST_PIECE_BYTES;
     making->line = NULL;
     making->has_quote_marks = !ph_part_is_html(part);
     for (uint64_t at = 0; at < part->octets && making->own.count < PH_PREVIEW_CHARACTERS &&

@@ -187,6 +187,34 @@ void ph_search_form(struct ph_bytes text, struct ph_buf *out)
     ph_search_form_feed(&(struct ph_search_former){0}, text, true, out);
 }
 
+bool ph_join_lines(struct ph_buf *text)
+{
+    struct ph_search_former former = {0};
+    size_t len = 0;
+    bool has_control = false;
+    for (struct ph_bytes rest = ph_buf_view(text); rest.len > 0;) {
+        struct ph_bytes character = rest;
+        uint32_t code = 0;
+        const bool is_valid = ph_utf8_next(&rest, &code);
+        character.len -= rest.len;
+        if (is_valid && (is_space(code) || code == 0xA0)) {
+            former.has_space = !former.follows_unspaced;
+            has_control |= code != ' ';
+        } else if (!is_valid || code < 0x80 || !uc_is_property_default_ignorable_code_point(code)) {
+            former.follows_unspaced = is_unspaced(code);
+            if (former.has_space && !former.follows_unspaced) {
+                text->ptr[len++] = ' ';
+            }
+            former.has_space = false;
+            memmove(text->ptr + len, character.ptr, character.len);
+            len += character.len;
+        }
+    }
+    const bool is_changed = has_control || len < text->len;
+    text->len = len;
+    return is_changed;
+}
+
 void ph_search_needle(struct ph_bytes text, struct ph_buf *out)
 {
     const size_t before = out->len;

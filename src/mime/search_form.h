@@ -21,6 +21,10 @@ void ph_search_form_feed(struct ph_search_former *former, struct ph_bytes text, 
                          struct ph_buf *out);
 void ph_search_form(struct ph_bytes text, struct ph_buf *out);
 
+/* Treats the white space and the invisible characters of TEXT as the form does, and leaves its letters alone. Returns whether TEXT has
+ * changed. */
+bool ph_join_lines(struct ph_buf *text);
+
 /* Appends the form of what a user searches for. A text that has only invisible characters matches nothing. */
 void ph_search_needle(struct ph_bytes text, struct ph_buf *out);
 bool ph_search_needle_is_invisible(struct ph_bytes needle);

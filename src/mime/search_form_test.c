@@ -73,9 +73,9 @@ static bool has_topic(const char *subject, bool knows_all_languages, const char 
 static void test_reply_prefixes(void **state)
 {
     (void)state;
-    static const char *const replies[] = {"回复：plan",      "Отв: plan",   "ΑΠ: plan",
-                                          "Trả lời: plan",   "Re[2]: plan", "Réf. : plan",
-                                          "AW: [list] plan", "YNT: plan",   "RE : 답장: plan"};
+    static const char *const replies[] = {"回复：plan",  "Отв: plan",      "ΑΠ: plan",        "Trả lời: plan",
+                                          "Re[2]: plan", "Réf. : plan",    "AW: [list] plan", "YNT: plan",
+                                          "Odp.: plan",  "RE : 답장: plan"};
     for (size_t i = 0; i < sizeof replies / sizeof replies[0]; i++) {
         assert_true(has_topic(replies[i], true, "plan"));
         assert_false(has_topic(replies[i], false, "plan"));

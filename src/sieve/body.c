@@ -2,6 +2,7 @@
 /* The body test (RFC 5173) and extracttext (RFC 5703 section 7). */
 #include "base/utf8.h"
 #include "mime/part_text.h"
+#include "mime/search_form.h"
 #include "sieve/run-private.h"
 
 enum { CHUNK_BYTES = 16 * 1024, PART_WORK = 200 };
@@ -69,22 +70,6 @@ static void match_multipart(struct ph_sieve_match *match, const struct ph_part *
            ph_sieve_match_value(match, epilogue));
 }
 
-/* Makes each run of white space one space, so that a phrase matches wherever the sender wrapped it. Returns whether TEXT changed. */
-static bool join_lines(struct ph_buf *text)
-{
-    size_t len = 0;
-    bool is_changed = false;
-    for (size_t i = 0; i < text->len; i++) {
-        const uint8_t c = text->ptr[i];
-        const bool is_repeated = c <= ' ' && len > 0 && text->ptr[len - 1] == ' ';
-        text->ptr[len] = c < ' ' ? (uint8_t)' ' : c;
-        len += !is_repeated;
-        is_changed |= c < ' ' || is_repeated;
-    }
-    text->len = len;
-    return is_changed;
-}
-
 static void match_part(struct ph_sieve_match *match, const struct ph_part *part, bool strips_html)
 {
     struct ph_sieve_run *run = match->run;
@@ -100,7 +85,7 @@ static void match_part(struct ph_sieve_match *match, const struct ph_part *part,
         struct ph_buf text = PH_BUF(PH_SIEVE_BODY_BYTES_MAX);
         (void)decode(run, part, strips_html, SIZE_MAX, &text);
         if (ph_sieve_match_value(match, ph_buf_view(&text)) && strips_html && !ph_sieve_counts(match->node) &&
-            join_lines(&text)) {
+            ph_join_lines(&text)) {
             (void)ph_sieve_match_value(match, ph_buf_view(&text));
         }
         ph_buf_fini(&text);

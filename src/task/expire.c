@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Walks the users. The checkpoint is the name of the last one who was finished, in the order in which the store lists them. */
 #include "account/listing.h"
+#include "base/text/spelling.h"
 #include "task/expire-private.h"
 
 enum { OUT_OF_BUDGET = 1, BUDGET_PER_MAILBOX = 20, NAME_BYTES_MAX = 4096 };
@@ -36,7 +37,7 @@ static int expire_folders(void *ctx, struct ph_error *err)
     run->has_folders = result == PH_OK;
     while (result == PH_OK && run->next_folder < run->folders.list.count) {
         const struct ph_expire_folder *folder = &run->folders.list.items[run->next_folder];
-        if (options->mailbox.len == 0 || ph_bytes_eq(folder->mailbox.name, options->mailbox)) {
+        if (options->mailbox.len == 0 || ph_unicode_eq(folder->mailbox.name, options->mailbox)) {
             result = ph_expire_mailbox(&run->e, folder);
         }
         if (result == PH_OK) {

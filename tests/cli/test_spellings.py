@@ -65,6 +65,40 @@ def test_rules_apply_to_every_spelling(site):
     assert rcpt(site, "ann@example.net", "Äll@example.org") == 550
 
 
+def test_a_rule_replaces_its_other_spelling(site):
+    site.cli("sender", "block", "Ärger@b.example")
+    site.cli("sender", "allow", "ärger@b.example")
+    assert [rule["action"] for rule in site.json("sender", "list")] == ["allow"]
+    site.cli("sender", "remove", "ÄRGER@b.example")
+    assert site.json("sender", "list") == []
+
+
+def test_apply_ignores_case(site, tmp_path):
+    site.user_add("Özlem@example.org", PASSWORD)
+    site.alias_add("team@example.org", "özlem@example.org", "group")
+    site.cli("deputy", "add", USER, "özlem@example.org")
+    dumped = site.cli("dump", "example.org").stdout
+    (tmp_path / "site.yaml").write_bytes(dumped.replace("Özlem".encode(), "özlem".encode()))
+    site.cli("apply", tmp_path / "site.yaml", "--prune", "--yes")
+    assert site.cli("dump", "example.org").stdout == dumped and "Özlem".encode() in dumped
+
+
+def test_a_decomposed_name_finds_its_mailbox(site, tmp_path):
+    name = "Bu\u0308ro"
+    with Client(site.address("imap"), USER, PASSWORD) as imap:
+        imap.command(b"ENABLE UTF8=ACCEPT")
+        imap.command(f'CREATE "{name}"'.encode())
+        imap.command(f'APPEND "{name}" "01-Jan-2020 00:00:00 +0000" {{{len(MESSAGE)}+}}\r\n'.encode() + MESSAGE)
+        imap.command(f'LIST "" "{name[:3]}*"'.encode())
+        assert "Büro".encode() in imap.lines[0].octets
+    site.cli("export", USER, tmp_path / "out", "--mailbox", name)
+    site.cli("expire", USER, "--age", "30d", "--mailbox", name, "--dry-run")
+    site.cli("retention", "set", USER, "30", "--yes")
+    assert "Büro" in site.cli("retention", "preview", USER).stdout.decode()
+    site.cli("retention", "set", USER, "never", "--mailbox", name, "--yes")
+    assert "Büro" not in site.cli("retention", "preview", USER).stdout.decode()
+
+
 def test_sieve_compares_and_writes_addresses(site):
     script = """require "editheader";
         if address :is "from" "ed@müller.example" { addheader "Reply-To" "Jürgen <j@müller.example>, \\"A, B\\" <b@example.net>"; }"""

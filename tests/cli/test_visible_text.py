@@ -136,12 +136,13 @@ REPORT = b"Content-Type: message/delivery-status\r\n\r\nFinal-Recipient: rfc822;
         (part("Jérôme Dvořák O’Brien ΟΔΟΣ", "text/plain"), ["jerome dvorak", "O'Brien", "οδός"], ["jeromeo"]),
         (part("Donau \r\ndampfer 東京\r\n都", "text/plain; format=flowed; delsp=yes"), ["Donaudampfer", "東京都"], ["Donau dampfer"]),
         (part("dis&shy;co&zwnj;unt"), ["discount"], ["shy"]),
+        (b'Content-Type: text/html\r\n\r\n<meta charset="windows-1251">\xef\xf0\xe8\xe2\xe5\xf2', ["привет"], ["meta"]),
         (multipart(part(INNER, "message/rfc822")), ["marzipan", "grüße"], ["bWFy"]),
         (multipart(part(part(INNER, "message/global"), "application/octet-stream; name=a.eml")), ["marzipan"], ["bWFy"]),
         (multipart(REPORT, subtype="report"), ["gone@example.net"], ["here@example.net"]),
         (b"From: ed@xn--mller-kva.example\r\n\r\nHi\r\n", ["ed@müller.example"], ["al@müller.example"]),
     ],
-    ids="stray-quote wrapped link accents flowed joiners attached attached-twice report domain".split(),
+    ids="stray-quote wrapped link accents flowed joiners meta attached attached-twice report domain".split(),
 )
 def test_search(reader, message, found, not_found):
     reader.add(message)
@@ -167,7 +168,7 @@ def test_a_snippet_marks_visible_text(reader):
 def test_sieve_matches_a_wrapped_phrase(reader):
     script = b'require ["body", "fileinto", "mailbox"]; if body :text :contains "annual report" { fileinto :create "Found"; }'
     reader.site.cli("sieve", "put", reader.user, "rules", "--activate", stdin=script)
-    for message in (part('<td a="1"">annual\r\n<b>report'), part("annual\r\nreport", "text/plain"), part("<!-- annual report -->")):
+    for message in (part('<td a="1"">annual\r\n<b>report'), part("an\u00adnual\r\nreport", "text/plain"), part("<!-- annual report -->")):
         reader.site.deliver(b"From: ann@example.net\r\n" + message, reader.user)
     reader.imap.select(b"Found")
     assert reader.imap.search(b"SEARCH ALL") == [1, 2]

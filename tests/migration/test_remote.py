@@ -298,3 +298,18 @@ def test_folders_keep_their_special_uses(store, tmp_path, has_logged_in):
     with Dovecot(settings=tls_settings(store.authority, port) + sent) as dovecot:
         run_import(store, Far(dovecot, port, store.authority, tmp_path))
     assert sent_folders() == ([b"Gesendet"], 3 if has_logged_in else 2)
+
+
+def test_an_archive_named_trash_does_not_become_trash(store, tmp_path):
+    port = free_port()
+    folders = "".join(
+        f"  mailbox {name} {{\n    special_use = \\{use}\n    auto = create\n  }}\n" for name, use in (("Trash", "Archive"), ("Archive", "Trash"))
+    )
+    store.config["mailboxes"] = {"defaults": ["Trash", "Archive"]}
+    store.write_config()
+    store.add()
+    store.start()
+    with store.imap() as client, Dovecot(settings=tls_settings(store.authority, port) + f"namespace inbox {{\n{folders}}}\n") as dovecot:
+        run_import(store, Far(dovecot, port, store.authority, tmp_path))
+        listed = {line.split()[-1].strip(b'"'): line for line in client.list()[1]}
+    assert b"\\Archive" in listed[b"Trash"] and b"\\Trash" not in listed[b"Trash"] and b"\\Trash" in listed[b"Archive"]

@@ -20,6 +20,8 @@
 #include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/planned.h"
+#include "account/user_name.h"
+#include "base/text/spelling.h"
 #include "store/account/account_index.h"
 #include "store/account/mapping.h"
 
@@ -545,10 +547,18 @@ static int end_exemptions(struct ph_accounts *accounts, struct ph_bytes source, 
     return result == PH_OK ? ph_james_exempt_users(accounts, ph_bytes_from(source, 1), false, err) : result;
 }
 
+int ph_mapping_respell(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_arena *arena,
+                       struct ph_mapping *out_stored, struct ph_error *err)
+{
+    int result = canonical_mapping(mapping, arena, out_stored, err);
+    result = result == PH_OK ? ph_address_respell(accounts, &out_stored->source, arena, err) : result;
+    return result == PH_OK ? ph_address_respell(accounts, &out_stored->target, arena, err) : result;
+}
+
 static int check_new(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_arena *arena,
                      struct ph_mapping *out_canonical, struct ph_error *err)
 {
-    int result = canonical_mapping(mapping, arena, out_canonical, err);
+    int result = ph_mapping_respell(accounts, mapping, arena, out_canonical, err);
     if (result == PH_OK) {
         result = check_source(accounts, out_canonical, NULL, err);
     }
@@ -641,6 +651,13 @@ int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *map
         result = ph_accounts_is_reserved(canonical.source)
                      ? PH_ENOTFOUND
                      : apply(accounts, &canonical, &arena, ph_store_mapping_remove, err);
+        /* An earlier release stored a target as it was typed. */
+        const struct ph_spellings targets = ph_address_spellings(canonical.target, &arena);
+        for (unsigned i = 1;
+             result == PH_ENOTFOUND && i < targets.count && !ph_accounts_is_reserved(canonical.source); i++) {
+            canonical.target = targets.list[i];
+            result = apply(accounts, &canonical, &arena, ph_store_mapping_remove, err);
+        }
         if (result == PH_ENOTFOUND) {
             ph_fail(err, result, "no such mapping");
         }

@@ -19,5 +19,8 @@ int ph_mapping_canonical(const struct ph_mapping *mapping, struct ph_arena *aren
 int ph_mapping_check_planned(struct ph_accounts *accounts, const struct ph_mapping *canonical,
                              const struct ph_planned_names *planned, struct ph_arena *arena,
                              struct ph_error *err) PH_MUST_USE;
+/* Like ph_mapping_canonical, with local names in their stored spelling (ph_address_respell). */
+int ph_mapping_respell(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_arena *arena,
+                       struct ph_mapping *out_stored, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/json.h"
+#include "base/text/spelling.h"
 #include "migrate/scripts.h"
 
 struct export
@@ -38,7 +39,7 @@ static int take_mailbox(void *ctx, json_t *item, struct ph_error *err)
     struct export *export = ctx;
     const char *wanted = export->options->mailbox;
     const char *name = ph_account_export_shown_name(item);
-    if (wanted == NULL || (name != NULL && strcmp(name, wanted) == 0)) {
+    if (wanted == NULL || (name != NULL && ph_unicode_eq(ph_bytes_str(name), ph_bytes_str(wanted)))) {
         json_array_append(export->mailboxes, item);
         export->counts->expected += (uint64_t)json_integer_value(json_object_get(item, "messages"));
     }

@@ -8,6 +8,7 @@
 #include "admin/account/account_data.h"
 #include "admin/account/account_import.h"
 #include "admin/account/user_record.h"
+#include "base/text/spelling.h"
 #include "migrate/import_wire.h"
 
 enum { BATCH_MESSAGES = 128, BATCH_MEMORY = 1 << 21 };
@@ -233,7 +234,7 @@ static int restore_mailboxes(struct run *run, struct ph_error *err)
         run->folder.mailbox = ph_bytes_str(json_string_value(json_object_get(run->mailbox, "name")));
         survey(run, i, first);
         first += run->counts.found;
-        if (wanted == NULL || strcmp(wanted, shown_name(run->mailbox)) == 0) {
+        if (wanted == NULL || ph_unicode_eq(ph_bytes_str(wanted), ph_bytes_str(shown_name(run->mailbox)))) {
             is_found = true;
             result = restore_mailbox(run, i, err);
         }

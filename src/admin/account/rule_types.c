@@ -9,6 +9,7 @@
 #include "admin/operations/operations-private.h"
 #include "base/array.h"
 #include "base/quantity.h"
+#include "base/text/spelling.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/retention.h"
 #include "mailbox/name.h"
@@ -120,9 +121,11 @@ static int spell_address_or_domain(const struct ph_rule_job *job, struct ph_byte
                        "a domain has no wildcard; a sender rule for %s covers its subdomains too",
                        text_of(job, ph_bytes_from(domain, ph_bytes_find(domain, '.') + 1)));
     }
-    const int result = ph_address_canonical_in_envelope(
+    int result = ph_address_canonical_in_envelope(
         ph_address_join(is_domain ? PH_BYTES("x") : local, domain, job->arena), job->arena, &address,
         job->err);
+    result =
+        result == PH_OK ? ph_address_respell(job->admin->accounts, &address, job->arena, job->err) : result;
     *out_name = is_domain ? (struct ph_rule_name){PH_FORM_DOMAIN, .term = ph_bytes_from(address, 1)}
                           : (struct ph_rule_name){PH_FORM_ADDRESS, .term = address};
     return result;
@@ -135,6 +138,15 @@ static bool is_user_without_domain(const struct ph_rule_job *job, unsigned forms
     return (forms & (PH_FORM_USER | PH_FORM_ADDRESS)) == PH_FORM_USER && !has_byte(text, '@') &&
            ph_user_canonical(job->admin->accounts, text, job->arena, out_user, NULL) == PH_OK &&
            ph_user_check(job->admin->accounts, *out_user, NULL) == PH_OK;
+}
+
+bool ph_rule_names_eq(const struct ph_rule_field *field, struct ph_bytes a, struct ph_bytes b)
+{
+    if ((field->forms & PH_FORM_MAILBOXES) != 0) {
+        return ph_unicode_eq(a, b);
+    }
+    /* Two accounts of an earlier release may differ only in case. */
+    return (field->forms & PH_FORM_USER) == 0 && has_byte(a, '@') ? ph_address_eq(a, b) : ph_bytes_eq(a, b);
 }
 
 int ph_rule_spell(const struct ph_rule_job *job, const struct ph_rule_field *field, struct ph_bytes text,

@@ -97,5 +97,7 @@ bool ph_rule_is_removed(const struct ph_rule_job *job, struct ph_bytes term);
 /* Returns RULES as a new sorted array of objects, with a member for each field, "author", and "state" for a poster. */
 json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *type,
                       const struct ph_rule *rules);
+/* Tests whether A and B, two names or two terms of FIELD, are spellings of the same. */
+bool ph_rule_names_eq(const struct ph_rule_field *field, struct ph_bytes a, struct ph_bytes b);
 
 #endif

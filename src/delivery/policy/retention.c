@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/policy/retention.h"
 
+#include "base/text/spelling.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/uses.h"
 
@@ -36,7 +37,7 @@ static unsigned rank_of(const struct ph_rule *rule, const struct ph_mailbox_leve
         return MATCHES_ALL;
     }
     for (unsigned rank = is_use ? 1 : 0; level != NULL; level = level->parent, rank += 2) {
-        if (is_use ? (level->uses & use) != 0 : ph_bytes_eq(level->name, target)) {
+        if (is_use ? (level->uses & use) != 0 : ph_unicode_eq(level->name, target)) {
             return rank;
         }
     }
@@ -49,7 +50,7 @@ static bool keeps_longer(const struct ph_rule *rule, const struct ph_rule *other
     return ph_retention_days(other) > 0 && (days == 0 || days > ph_retention_days(other));
 }
 
-/* Only a mailbox with several special uses can have two rules of the same rank. */
+/* Only a mailbox with several special uses, or a name in two normalization forms, can have two rules of the same rank. */
 static const struct ph_rule *better(const struct ph_rule *best, const struct ph_rule *rule,
                                     const struct ph_mailbox_level *mailbox)
 {

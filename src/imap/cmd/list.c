@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/text/spelling.h"
 #include "imap/parse/pattern.h"
 #include "imap/place.h"
 #include "mailbox/acl/other_users.h"
@@ -192,9 +193,13 @@ static bool matches(const struct listing *listing, struct ph_bytes name)
     struct ph_buf shown = PH_BUF(SIZE_MAX);
     bool does_match = false;
     ph_other_users_to_client(name, separator, &shown);
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const struct ph_bytes normal = ph_unicode_nfc(ph_buf_view(&shown), &arena);
     for (size_t i = 0; !does_match && i < listing->args->pattern_count; i++) {
-        does_match = ph_imap_pattern_matches(listing->patterns[i], ph_buf_view(&shown), separator);
+        does_match = ph_imap_pattern_matches(listing->patterns[i], normal, separator);
     }
+    ph_arena_fini(&arena);
     ph_buf_fini(&shown);
     return does_match;
 }
@@ -470,7 +475,8 @@ static void join_patterns(struct listing *listing)
     for (size_t i = 0; i < args->pattern_count; i++) {
         joined.len = reference_len;
         ph_buf_bytes(&joined, args->patterns[i]);
-        listing->patterns[i] = ph_arena_bytes(listing->arena, ph_buf_view(&joined));
+        listing->patterns[i] =
+            ph_unicode_nfc(ph_arena_bytes(listing->arena, ph_buf_view(&joined)), listing->arena);
     }
     ph_buf_fini(&joined);
 }

@@ -39,6 +39,7 @@ struct ph_catalog {
     struct ph_plan adoptions; /* changes only the catalog */
     struct ph_plan plan;
     PH_ARRAY(struct ph_bytes) given_names;
+    PH_ARRAY(struct ph_mailbox_row) disputed; /* the catalog has another name for each */
     bool reveals_mail;
 };
 
@@ -316,8 +317,10 @@ static int resolve(struct ph_catalog *catalog, struct ph_catalog_entry *entry, s
             catalog->reveals_mail = catalog->reveals_mail || first == NULL;
         } else if (!ph_bytes_eq(own.user, catalog->user) && !catalog->mailboxes->caps.has_james_names) {
             ph_store_mailbox_set_by_id_at(&catalog->plan, named, written_us + 1);
-        } else if (!entry->is_listed || entry->name_hash != ph_catalog_hash(own.name)) {
+        } else if (!entry->is_listed) {
             ph_catalog_put(catalog->mailboxes, catalog->owner, named, &catalog->adoptions);
+        } else if (entry->name_hash != ph_catalog_hash(own.name)) {
+            ph_array_push(&catalog->disputed, *named);
         }
     }
     return result;
@@ -330,6 +333,7 @@ static int examine(struct ph_catalog *catalog, struct ph_error *err)
     ph_plan_init(&catalog->plan, &catalog->arena);
     ph_plan_init(&catalog->adoptions, &catalog->arena);
     catalog->given_names.count = 0;
+    catalog->disputed.count = 0;
     for (size_t i = 0; result == PH_OK && i < catalog->entries.count; i++) {
         struct ph_catalog_entry *entry = &catalog->entries.items[i];
         if (entry->is_closed) {
@@ -412,6 +416,26 @@ static bool has_same_owner(struct ph_catalog *catalog, struct ph_bytes owner)
            ph_bytes_eq(owner, ph_catalog_owner_of(catalog->mailboxes, catalog->user, false, &catalog->arena));
 }
 
+/* The catalog's name may be the only sign of a rename whose own row has not replicated yet. So it is replaced only if all datacenters
+ * confirm the own row. Until then, every listing reads that row again. */
+static void adopt_disputed(struct ph_catalog *catalog)
+{
+    struct ph_db *db = catalog->mailboxes->db;
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < catalog->disputed.count; i++) {
+        const struct ph_mailbox_row *named = &catalog->disputed.items[i];
+        struct ph_mailbox_row own = *named;
+        if (ph_db_may_lag(db)) {
+            const bool was_everywhere = ph_db_set_everywhere(true);
+            result = ph_store_mailbox_get_by_id(db, &catalog->arena, &own, &(struct ph_error){0});
+            (void)ph_db_set_everywhere(was_everywhere);
+        }
+        if (result == PH_OK && ph_bytes_eq(own.name, named->name)) {
+            ph_catalog_put(catalog->mailboxes, catalog->owner, named, &catalog->adoptions);
+        }
+    }
+}
+
 /* Starts from rows that have been read and matched. */
 static int settle(struct ph_catalog *catalog, struct ph_error *err)
 {
@@ -433,6 +457,9 @@ static int settle(struct ph_catalog *catalog, struct ph_error *err)
             result = apply(catalog, err);
             result = result == PH_OK ? read_and_examine(catalog, false, err) : result;
         }
+    }
+    if (result == PH_OK) {
+        adopt_disputed(catalog);
     }
     if (result == PH_OK && catalog->adoptions.count > 0) {
         (void)!ph_db_apply(catalog->mailboxes->db, &catalog->adoptions,
@@ -471,6 +498,7 @@ static void release(struct ph_catalog *catalog)
     ph_array_fini(&catalog->names);
     ph_array_fini(&catalog->entries);
     ph_array_fini(&catalog->given_names);
+    ph_array_fini(&catalog->disputed);
     ph_arena_fini(&catalog->arena);
     free(catalog);
 }

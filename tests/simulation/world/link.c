@@ -7,7 +7,8 @@
 
 #include "simulation/world/world.h"
 
-enum { PATIENCE_S = 120, READ_BYTES = 16384 };
+/* In profile lwt, moving a message to the vault takes eight round trips between datacenters, so deleting a mailbox can take minutes. */
+enum { PATIENCE_S = 600, READ_BYTES = 16384 };
 
 bool sim_link_open(struct sim_link *link, unsigned server, enum sim_port port)
 {

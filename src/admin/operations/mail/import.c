@@ -106,7 +106,7 @@ int ph_op_import_begin(struct ph_operation *op)
     const unsigned use =
         ph_use_find(ph_bytes_str(json_string_value(json_object_get(op->request->arguments, "use"))));
     if (result == PH_OK && use != 0 && !into.is_dry) {
-        result = ph_op_import_folder_use(op, &adoption, use);
+        result = ph_op_import_folder_use(op, &adoption.mailbox, use);
     }
     if (result == PH_OK) {
         const char separator = ph_mailboxes_separator(op->admin->mailboxes);

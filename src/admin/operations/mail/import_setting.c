@@ -10,7 +10,6 @@
 #include "mailauth/keys.h"
 #include "mailauth/signer.h"
 #include "mailbox/name.h"
-#include "mailbox/tree/adopt.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/quota.h"
 #include "mailbox/view/view.h"
@@ -261,13 +260,21 @@ static int find_holder(const struct ph_mailbox *mailbox, void *ctx)
     return PH_OK;
 }
 
-int ph_op_import_folder_use(struct ph_operation *op, const struct ph_adoption *adoption, unsigned use)
+static int check_empty(struct ph_operation *op, const struct ph_access *access,
+                       const struct ph_mailbox *mailbox, bool *out_is_empty)
+{
+    struct ph_view_status status = {0};
+    const int result = ph_mailbox_status(op->admin->mailboxes, access, mailbox, false, &status, op->err);
+    *out_is_empty = result == PH_OK && status.messages == 0;
+    return result;
+}
+
+int ph_op_import_folder_use(struct ph_operation *op, const struct ph_mailbox *mailbox, unsigned use)
 {
     struct ph_mailboxes *mailboxes = op->admin->mailboxes;
-    const struct ph_mailbox *mailbox = &adoption->mailbox;
     struct ph_access access = ph_op_access(op);
     struct holder_search search = {.use = use, .arena = &op->arena};
-    struct ph_view_status status = {0};
+    bool is_empty = false;
     access.user = mailbox->user;
     if (!ph_uses_are_possible(use) || ph_mailbox_name_is_inbox(mailbox->name)) {
         return PH_OK;
@@ -275,21 +282,25 @@ int ph_op_import_folder_use(struct ph_operation *op, const struct ph_adoption *a
     int result = ph_uses_read(mailboxes, &access, &search.uses, op->err);
     result = result == PH_OK ? ph_mailbox_list(mailboxes, &access, access.user, see_uses, &search, op->err)
                              : result;
-    if (result == PH_OK && ph_uses_is_settled(&search.uses, use)) {
-        result = adoption->exists
-                     ? PH_OK
-                     : ph_mailbox_list(mailboxes, &access, access.user, find_holder, &search, op->err);
-        if (result == PH_OK && search.holder.name.len > 0) {
-            result = ph_mailbox_status(mailboxes, &access, &search.holder, false, &status, op->err);
-        }
-        if (search.holder.name.len == 0 || status.messages > 0) {
-            return result;
-        }
+    result = result == PH_OK ? ph_mailbox_list(mailboxes, &access, access.user, find_holder, &search, op->err)
+                             : result;
+    result = result == PH_OK ? check_empty(op, &access, mailbox, &is_empty) : result;
+    const bool has_holder = search.holder.name.len > 0;
+    bool is_free = is_empty || !ph_uses_is_settled(&search.uses, use);
+    if (result == PH_OK && is_free && has_holder && ph_uses_is_settled(&search.uses, use)) {
+        result = check_empty(op, &access, &search.holder, &is_free);
     }
+    const unsigned present = ph_uses_of(&search.uses, &mailbox->id);
+    if (result != PH_OK) {
+        return result;
+    }
+    /* An empty mailbox also loses the use that it had, so that imported mail does not become trash. */
+    const unsigned uses = (is_empty ? present & use : present) | (is_free ? use : 0);
     struct ph_plan plan;
     ph_plan_init(&plan, &op->arena);
-    ph_uses_put(mailbox->user, use, &mailbox->id, &plan);
-    return result == PH_OK ? ph_db_apply(op->admin->db, &plan, op->err) : result;
+    result =
+        uses == present && !is_free ? PH_OK : ph_uses_set(mailboxes, &access, mailbox, uses, &plan, op->err);
+    return result == PH_OK && plan.count > 0 ? ph_db_apply(op->admin->db, &plan, op->err) : result;
 }
 
 int ph_op_import_setting(struct ph_operation *op)

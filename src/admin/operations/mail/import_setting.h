@@ -18,7 +18,7 @@ struct ph_operation;
 int ph_op_import_setting(struct ph_operation *op);
 /* Gives an imported mailbox the special USE that it had at the source, unless the user has chosen another mailbox for it. An empty
  * default mailbox is no such choice. */
-struct ph_adoption;
-int ph_op_import_folder_use(struct ph_operation *op, const struct ph_adoption *adoption, unsigned use);
+struct ph_mailbox;
+int ph_op_import_folder_use(struct ph_operation *op, const struct ph_mailbox *mailbox, unsigned use);
 
 #endif

@@ -15,6 +15,7 @@
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/binding.h"
 #include "admin/operations/policy/deputy.h"
+#include "base/utf8.h"
 #include "delivery/policy/retention.h"
 
 enum { SUBJECTS_MAX = 4096 };
@@ -170,12 +171,33 @@ static int check_isolation(const struct request *request)
                : result;
 }
 
+/* A rule replaces one that differs only in its spelling. */
+static void adopt_spelling(const struct request *request, struct ph_rule *rule)
+{
+    const struct ph_rule_job *job = &request->job;
+    const bool is_ascii = ph_utf8_is_ascii(rule->subject) && ph_utf8_is_ascii(rule->key);
+    for (const struct ph_rule *stored =
+             is_ascii ? NULL
+                      : ph_rules_of(job->admin->accounts, request->type->kind, PH_BYTES(""), job->arena);
+         stored != NULL; stored = stored->next) {
+        if (ph_rule_names_eq(&request->fields[PH_RULE_SUBJECT], stored->subject, rule->subject) &&
+            ph_rule_names_eq(&request->fields[PH_RULE_KEY], stored->key, rule->key)) {
+            rule->subject = stored->subject;
+            rule->key = stored->key;
+            return;
+        }
+    }
+}
+
 static int select_new(struct request *request)
 {
     struct ph_rule rule = {0};
     const bool is_deputy = request->type->kind == PH_RULE_DEPUTY;
     int result = request->type->kind == PH_RULE_SEND_AS || is_deputy ? check_isolation(request) : PH_OK;
     result = result == PH_OK ? parse_given(request, &rule) : result;
+    if (result == PH_OK) {
+        adopt_spelling(request, &rule);
+    }
     if (result == PH_OK && is_deputy && ph_bytes_eq(rule.subject, rule.key)) {
         return ph_fail(request->job.err, PH_EINVALID, "the deputy must be another user");
     }
@@ -210,14 +232,17 @@ static int select_stored(struct request *request)
         }
     }
     const bool may_be_account = (request->fields[PH_RULE_SUBJECT].forms & PH_FORM_USER) != 0;
-    const struct ph_bytes subject = may_be_account ? PH_BYTES("") : names[PH_RULE_SUBJECT].term;
+    const struct ph_bytes subject = may_be_account || !ph_utf8_is_ascii(names[PH_RULE_SUBJECT].term)
+                                        ? PH_BYTES("")
+                                        : names[PH_RULE_SUBJECT].term;
     for (const struct ph_rule *rule =
              ph_rules_of(job->admin->accounts, request->type->kind, subject, job->arena);
          result == PH_OK && rule != NULL; rule = rule->next) {
         bool is_match = is_visible(request, rule);
         for (unsigned part = 0; is_match && part < PH_RULE_VALUE; part++) {
             is_match = !request->is_given[part] ||
-                       ph_bytes_eq(ph_rule_name_of(job, ph_rule_term(rule, part)), names[part].text);
+                       ph_rule_names_eq(&request->fields[part],
+                                        ph_rule_name_of(job, ph_rule_term(rule, part)), names[part].text);
         }
         if (is_match) {
             select_rule(request, *rule);

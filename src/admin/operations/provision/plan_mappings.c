@@ -20,7 +20,9 @@ static void read_source(struct ph_provision_plan *plan, unsigned type, const jso
     const char *key = ph_json_text_or_empty(node, "key");
     struct ph_mapping written = {ph_bytes_str(key), PH_BYTES(PH_MAPPING_DISCARD), type};
     struct ph_mapping mapping;
-    if (!ph_provision_check(plan, node, key, ph_mapping_canonical(&written, &op->arena, &mapping, op->err))) {
+    if (!ph_provision_check(
+            plan, node, key,
+            ph_mapping_respell(op->admin->accounts, &written, &op->arena, &mapping, op->err))) {
         return;
     }
     const char *source = ph_arena_strdup(&op->arena, mapping.source);
@@ -33,8 +35,9 @@ static void read_source(struct ph_provision_plan *plan, unsigned type, const jso
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *item = json_array_get(list, i);
         written.target = ph_json_bytes(item, "text");
-        if (ph_provision_check(plan, item, ph_json_text(item, "text"),
-                               ph_mapping_canonical(&written, &op->arena, &mapping, op->err))) {
+        if (ph_provision_check(
+                plan, item, ph_json_text(item, "text"),
+                ph_mapping_respell(op->admin->accounts, &written, &op->arena, &mapping, op->err))) {
             json_object_set(targets, ph_arena_strdup(&op->arena, mapping.target), item);
         }
     }

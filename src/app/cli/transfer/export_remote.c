@@ -16,6 +16,7 @@
 #include "app/cli/transfer/remote.h"
 #include "app/config/check_config.h"
 #include "base/mem.h"
+#include "base/text/spelling.h"
 #include "migrate/export_remote.h"
 
 enum { PASSWORD_MAX = 4096, ONLY_MAX = 256 };
@@ -82,7 +83,7 @@ static int take_mailbox(void *ctx, json_t *item, struct ph_error *err)
     struct export *export = ctx;
     const char *wanted = export->run->call->values[PH_CLI_MAILBOX];
     const char *name = ph_account_export_shown_name(item);
-    if (wanted == NULL || (name != NULL && strcmp(name, wanted) == 0)) {
+    if (wanted == NULL || (name != NULL && ph_unicode_eq(ph_bytes_str(name), ph_bytes_str(wanted)))) {
         json_array_append(export->mailboxes, item);
         export->expected += (uint64_t)json_integer_value(json_object_get(item, "messages"));
     }
