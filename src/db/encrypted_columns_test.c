@@ -315,8 +315,10 @@ static void check_keys(enum ph_stmt stmt, struct ph_bytes text, const struct ph_
     for (size_t i = 0; statement != NULL && i < PH_ROW_KEYS_MAX && column->keys[i].name != NULL; i++) {
         const struct ph_bytes name = ph_bytes_str(column->keys[i].name);
         const struct ph_key_place place = statement->keys[i];
-        /* The message id is no key of messageIdTable, and this statement leaves it as it is. */
-        const bool is_implied = stmt == PH_STMT_METADATA_FILL_PROJECTION && !has_word(text, name);
+        /* The message id is no key of messageIdTable, and these statements leave it as it is. */
+        const bool is_implied =
+            (stmt == PH_STMT_METADATA_FILL_PROJECTION || stmt == PH_STMT_METADATA_PREVIEW_PROJECTION) &&
+            !has_word(text, name);
         const bool is_there = place.param != 0 ? is_equated(text, name, place.param) ||
                                                      written_from(text, name) == 1U << place.param
                                                : (selected_at(text, name) & 1U << place.column) != 0;

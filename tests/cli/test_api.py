@@ -544,7 +544,7 @@ def test_who_is_away(server, api):
 
     server.cli("vacation", "set", USER, "--subject", "Skiing", "--until", "2027-02-01", stdin="Snöw\n".encode())
     (shown,) = json.loads(server.cli("--json", "vacation", "show", USER).stdout)
-    assert shown == {"user": USER, "away": True, "from": None, "until": "2027-02-01T00:00:00Z", "subject": "Skiing", "text": "Snöw\n", "html": None}
+    assert shown == {"user": USER, "away": True, "from": None, "until": "2027-02-01T23:59:59Z", "subject": "Skiing", "text": "Snöw\n", "html": None}
     assert b"Skiing" in server.cli("vacation", "show", USER).stdout
     server.cli("vacation", "end", USER)
     assert not json.loads(server.cli("--json", "vacation", "show", USER).stdout)[0]["away"]

@@ -173,7 +173,7 @@ def test_unreadable_reports_are_named_and_not_counted(stored, offline):
         "root element is not feedback": b"<html></html>",
         "DTD is not allowed": good.replace(b"<feedback>", b'<!DOCTYPE feedback [<!ENTITY a "b">]><feedback>'),
         "undefined entity": ending(b"&a;"),
-        "XML line 5: not well-formed": good.replace(b"<email>", b"<email><a@b>"),
+        "XML line 5: not well-formed": good.replace(b"<email>", b"<email><a b>"),
         "document is incomplete": good.replace(b"</feedback>", b""),
         "several reports": good + good,
         "nested too deeply": ending(b"<a>" * 40),

@@ -20,6 +20,7 @@ struct ph_schedule {
     struct ph_schedule_options options;
     struct ph_periodic *job;
     struct ph_error refusal; /* of the last task that this run could not submit */
+    uint32_t settled;        /* a bit for each upgrade that was found unnecessary */
 };
 
 /* ---- What is due ---- */
@@ -49,11 +50,12 @@ static const struct duty {
     const char *arguments; /* JSON */
     enum where where;
     bool (*is_needed)(const struct ph_admin *admin); /* of a daily task; NULL: a scrub */
+    bool is_upgrade; /* once it is not needed, this process does not ask again */
 } duties[] = {
     {"deleted purge", "{}", ANYWHERE, has_vault},
     {"retention apply", "{}", ANYWHERE, has_retention_rules},
     {"erase", "{}", ANYWHERE, ph_erasure_is_due},
-    {"denormalize-metadata", "{}", ANYWHERE, has_old_previews},
+    {"denormalize-metadata", "{}", ANYWHERE, has_old_previews, true},
     /* Slowly: what is wrong has been so for days. */
     {"check", "{\"repair\":true,\"scrub\":true}", ON_SQLITE, NULL},
     {"fix-pop3-inconsistencies", "{\"scrub\":true}", ON_CASSANDRA, NULL},
@@ -191,7 +193,9 @@ static int submit_due_tasks(void *ctx, struct ph_error *err)
     schedule->refusal = (struct ph_error){0};
     const int result = ph_store_task_list(schedule->options.admin->db, &arena, &rows, err);
     for (size_t i = 0; result == PH_OK && i < sizeof duties / sizeof duties[0]; i++) {
-        int64_t interval = interval_ms(schedule->options.admin, &duties[i]);
+        int64_t interval =
+            (schedule->settled >> i & 1U) != 0 ? 0 : interval_ms(schedule->options.admin, &duties[i]);
+        schedule->settled |= (uint32_t)(duties[i].is_upgrade && interval == 0) << i;
         if (interval > 0) {
             submit_if_due(schedule, &duties[i], rows, interval);
         }

@@ -14,6 +14,7 @@
 
 #include <cmocka.h>
 
+#include "base/text/test_saved.h"
 #include "blob/s3/key_file.h"
 
 enum { CONNECTIONS = 2, REQUEST_BYTES = 8192, TIMEOUT_MS = 6000 };
@@ -276,7 +277,7 @@ static void key_files_in_their_usual_forms(void **state)
     struct ph_s3_credentials found;
     struct ph_error err = {0};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        assert_int_equal(ph_s3_credentials_parse(ph_bytes_str(cases[i][0]), &found, &err), PH_OK);
+        assert_int_equal(ph_s3_credentials_parse(ph_test_saved(cases[i][0]), &found, &err), PH_OK);
         assert_string_equal(found.access, "a");
         assert_string_equal(found.secret, "b");
         assert_string_equal(found.token, cases[i][1]);

@@ -51,6 +51,7 @@ static const struct allowance {
     {"EXPUNGED_INSERT_OF", SORTS, "sorts only the UIDs of the request"},
     {"METADATA_COUNT_TRUTH", SCANS, "once per task that reads the whole table anyway"},
     {"METADATA_COUNT_PROJECTION", SCANS, "once per task that reads the whole table anyway"},
+    {"METADATA_FIRST_ID", SCANS, "reads only the first row"},
     {"CHECK_TABLE_NAME", SCANS, "reads only the schema"},
     {"CHECK_SIZE", SCANS, "once per check"},
     {"CHECK_SEGMENT_SNAPSHOT", SCANS, "once per check"},

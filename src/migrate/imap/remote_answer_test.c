@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/text/test_saved.h"
 #include "migrate/imap/remote_name.h"
 #include "migrate/imap/remote_oauth.h"
 #include "store/message/row.h"
@@ -199,11 +200,11 @@ static void test_token_files(void **state)
     struct ph_buf token = PH_BUF(PH_OAUTH_TOKEN_MAX);
     for (size_t i = 0; i < sizeof good / sizeof good[0]; i++) {
         ph_buf_clear(&token);
-        assert_int_equal(ph_remote_oauth_parse(ph_bytes_str(good[i]), &token, NULL), PH_OK);
+        assert_int_equal(ph_remote_oauth_parse(ph_test_saved(good[i]), &token, NULL), PH_OK);
         assert_string_equal(ph_buf_cstr(&token), "a.b");
     }
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        assert_int_equal(ph_remote_oauth_parse(ph_bytes_str(bad[i]), &token, NULL), PH_EINVALID);
+        assert_int_equal(ph_remote_oauth_parse(ph_test_saved(bad[i]), &token, NULL), PH_EINVALID);
     }
     ph_buf_fini(&token);
 }
