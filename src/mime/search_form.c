@@ -233,7 +233,7 @@ bool ph_search_needle_is_invisible(struct ph_bytes needle)
 
 static bool is_in_address(uint8_t c)
 {
-    return c > ' ' && strchr("<>()[],;:\"@", c) == NULL;
+    return c > '@' ? c != '[' && c != ']' : c > ' ' && strchr("<>(),;:\"@", c) == NULL;
 }
 
 static void put_other_spellings(struct ph_bytes text, struct ph_buf *out)
@@ -273,7 +273,7 @@ void ph_search_form_field(struct ph_bytes field, struct ph_buf *scratch, struct 
     ph_encoded_words_decode(field, scratch);
     const struct ph_bytes text = ph_buf_view(scratch);
     ph_search_form(text, out);
-    if (!ph_utf8_is_ascii(text) || (out->len > 0 && memmem(out->ptr, out->len, "xn--", 4) != NULL)) {
+    if (ph_bytes_find(text, '@') < text.len) {
         put_other_spellings(text, out);
     }
     out->has_overflowed |= scratch->has_overflowed;

@@ -97,7 +97,8 @@ def test_a_restored_folder_stays_hidden_from_a_deputy(make_server, tmp_path, sou
     server.cli("deputy", "add", owner, ann)
     server.cli("backup", str(tmp_path / "backup"))
     server.cli("mailbox", "delete", owner, "Private", "--yes")
-    server.cli(*(("deleted", "restore", owner, "--since", "1h") if source == "vault" else ("restore", str(tmp_path / "backup"), "--user", owner)))
+    from_backup = ("restore", str(tmp_path / "backup"), "--user", owner)
+    server.cli(*(("deleted", "restore", owner, "--since", "1h") if source == "vault" else from_backup))
     with Session(server, ann) as imap:
         assert "Private" not in listed(imap, owner)
     server.cli("mailbox", "revoke", "--", owner, "Private", f"-{ann}")

@@ -20,8 +20,8 @@ pytestmark = pytest.mark.asan
 HIDDEN = {"script", "style", "title", "iframe", "noembed", "noframes"}
 FRAGMENTS = [
     *("<p>", "</p>", "<b>", "</b>", "<br/>", "<div class=a>", "</div >", "<a href='x>y'>", '<p a="1"">', "<p a=b'c>", '<i "x">'),
-    *("<p a = 'b' c>", "<p/a=/>", "<p =>", "<a\n", ">", "<", "</", "</>", "</ x>", "<?x", "<!", "<!x>", "<!DOCTYPE html>", "<![CDATA[", "]]>"),
-    *("<!--", "-->", "--!>", "<!-->", "<!--->", "-", "<![endif]-->", "<!--[if mso]>", "'", '"', "=", " ", "\r\n"),
+    *("<p a = 'b' c>", "<p/a=/>", "<p =>", "<a\n", ">", "<", "</", "</>", "</ x>", "<?x", "<!", "<!x>", "<!DOCTYPE html>"),
+    *("<![CDATA[", "]]>", "<!--", "-->", "--!>", "<!-->", "<!--->", "-", "<![endif]-->", "<!--[if mso]>", "'", '"', "=", " ", "\r\n"),
     *("<script>", "</script>", "</script x>", "</scripts>", "<style>", "</STYLE>", "<title>", "</title>", "<xmp>", "</xmp>"),
     *("<textarea>", "</textarea>", "<iframe>", "</iframe>", "<noscript>", "</noscript>", "<noframes>", "</noframes>"),
     *("&", "&amp", "&amp;", "&notit;", "&notin;", "&uuml", "&Afr;", "&nGt;", "&#", "&#x", "&#65", "&#x41;", "&#150;", "&#xD800;", ";", "é"),
@@ -85,7 +85,8 @@ def part(text, media_type="text/html", more=""):
 
 
 def multipart(*parts, subtype="mixed"):
-    return b"Content-Type: multipart/%s; boundary=b\r\n\r\n%s--b--\r\n" % (subtype.encode(), b"".join(b"--b\r\n%s\r\n" % one for one in parts))
+    content = b"".join(b"--b\r\n%s\r\n" % one for one in parts)
+    return b"Content-Type: multipart/%s; boundary=b\r\n\r\n%s--b--\r\n" % (subtype.encode(), content)
 
 
 def shown(html):
@@ -158,7 +159,8 @@ def test_a_preview_is_the_first_text(reader):
 
 
 def test_a_snippet_marks_visible_text(reader):
-    reader.add(b"Subject: =?utf-8?q?Caf=C3=A9_<3?=\r\n" + part("<p style='margin:0'>" + "filler " * 9000 + "At the CAFÉ &amp; by\r\n Friday</p>" + "<p>é" * 500))
+    html = "<p style='margin:0'>" + "filler " * 9000 + "At the CAFÉ &amp; by\r\n Friday</p>" + "<p>é" * 500
+    reader.add(b"Subject: =?utf-8?q?Caf=C3=A9_<3?=\r\n" + part(html))
     snippet = reader.snippet('cafe "by friday"')
     assert snippet["subject"] == "<mark>Café</mark> &lt;3"
     assert snippet["preview"].startswith("filler ") and len(snippet["preview"].encode()) <= 255

@@ -16,7 +16,7 @@ from test_rolling_upgrade import await_value
 
 pytestmark = pytest.mark.long
 
-NEWSLETTER = b'Message-ID: <1@x>\r\nSubject: Plan\r\nContent-Type: text/html; charset=utf-8\r\n\r\n<td a="1"">J\xc3\xa9r\xc3\xb4me\r\n saves\r\n'
+NEWSLETTER = 'Message-ID: <1@x>\r\nSubject: Plan\r\nContent-Type: text/html\r\n\r\n<td a="1"">Jérôme\r\n saves\r\n'.encode()
 REPLY = "References: <1@x>\r\nSubject: 回复：Plan\r\n\r\nYes\r\n".encode()
 FOLDERS = [unicodedata.normalize(form, name).encode() for form, name in (("NFC", "Café"), ("NFD", "Café"), ("NFD", "Büro"))]
 

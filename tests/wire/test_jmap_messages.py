@@ -49,7 +49,8 @@ def create(jmap, *wanted):
 
 
 @pytest.mark.parametrize(
-    "file", [INNER, INNER.replace(b"\n", b"\r"), INNER.decode().encode("utf-16"), b"\xef\xbb\xbfFrom ann Mon Jan  1 00:00:00 2024\n" + INNER]
+    "file",
+    [INNER, INNER.replace(b"\n", b"\r"), INNER.decode().encode("utf-16"), b"\xef\xbb\xbfFrom ann Mon Jan  1 00:00:00 2024\n" + INNER],
 )
 def test_a_saved_file_is_parsed_and_imported(jmap, file):
     blob = jmap.upload(file)
@@ -107,8 +108,9 @@ def test_html_is_related_to_its_images(jmap):
 
 def test_the_start_of_related_parts_is_the_body(jmap, deliver):
     deliver(
-        b'Content-Type: multipart/related; boundary=b; start="<h@x>"\r\n\r\n--b\r\nContent-Type: image/png\r\nContent-Disposition: inline\r\n'
-        b"\r\npng\r\n--b\r\nContent-Type: text/html; charset=utf-8\r\nContent-ID: <h@x>\r\n\r\n<p>\xef\xbf\xbd\r\n--b--\r\n"
+        b'Content-Type: multipart/related; boundary=b; start="<h@x>"\r\n\r\n--b\r\nContent-Type: image/png\r\n'
+        b"Content-Disposition: inline\r\n\r\npng\r\n--b\r\nContent-Type: text/html; charset=utf-8\r\n"
+        b"Content-ID: <h@x>\r\n\r\n<p>\xef\xbf\xbd\r\n--b--\r\n"
     )
     found = only_email(jmap, "htmlBody", "hasAttachment", "bodyValues", fetchAllBodyValues=True)
     assert [one["type"] for one in found["htmlBody"]] == ["text/html"] and not found["hasAttachment"]
