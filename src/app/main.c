@@ -8,6 +8,7 @@
 #include "app/cli/cli.h"
 #include "app/cli/help/help.h"
 #include "app/cli/output/terminal.h"
+#include "app/server/front.h"
 
 static int (*const runners[PH_CLI_KIND_COUNT])(const struct ph_cli_call *call) = {
     [PH_CLI_KIND_IMPORT] = ph_cli_import,
@@ -57,6 +58,9 @@ static bool is_plugin(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
+    if (argc > 0 && strcmp(argv[0], PH_FRONT_PROGRAM) == 0) {
+        ph_front_main(argc, argv);
+    }
     struct ph_cli_call call;
     struct ph_error err = {0};
     const int result = ph_cli_parse(argc, argv, &call, &err);

@@ -339,6 +339,12 @@ struct ph_imap_words { /* ENABLE: capabilities; ID: field and value in turn, NIL
 struct ph_imap_append_head;
 struct ph_imap_row;
 
+/* What a client says of itself, cut for the log. A NULL ptr: it does not say. */
+struct ph_imap_id {
+    struct ph_bytes name;
+    struct ph_bytes version;
+};
+
 struct ph_imap_command {
     struct ph_bytes tag;
     const struct ph_imap_row *row;
@@ -358,6 +364,7 @@ struct ph_imap_command {
         struct ph_imap_list list;
         struct ph_imap_login login;
         struct ph_imap_authenticate authenticate;
+        struct ph_imap_id id;
         struct ph_imap_words words;
         struct ph_imap_notify notify;
         const struct ph_imap_append_head *append;

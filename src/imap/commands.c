@@ -87,6 +87,11 @@ unsigned ph_imap_row_number(const struct ph_imap_row *row)
     return row == NULL ? 0 : (unsigned)(row - rows) + 1;
 }
 
+const struct ph_imap_row *ph_imap_row_at(unsigned number)
+{
+    return number >= 1 && number <= ROW_COUNT ? &rows[number - 1] : NULL;
+}
+
 const char *ph_imap_row_name(unsigned number)
 {
     return number <= ROW_COUNT ? rows[number - 1].name : NULL;

@@ -35,5 +35,6 @@ struct ph_imap_context {
 };
 
 extern const struct ph_service ph_imap_service;
+extern const struct ph_reader ph_imap_reader_before_login;
 
 #endif

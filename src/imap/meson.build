@@ -8,6 +8,7 @@ sources = files(
   'news.c',
   'place.c',
   'reply.c',
+  'request.c',
   'session.c',
   'set.c',
   'targets.c',

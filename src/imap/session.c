@@ -15,15 +15,13 @@
 #include "imap/cmd/notify.h"
 #include "imap/frame.h"
 #include "imap/parse/parse.h"
+#include "imap/request.h"
 #include "mailbox/separator.h"
 #include "net/conn_certificate.h"
 
 enum {
     LOGIN_TIMEOUT_MS = 60 * 1000,
     LOGIN_TIMEOUTS = 3, /* as long a connection may last on which nobody logs in */
-    LOGIN_COMMAND_MAX = 16 * 1024,
-    /* RFC 2971 section 3.3 allows 30 fields of 30 + 1024 bytes, and quoting can double them. */
-    ID_COMMAND_MAX = 63 * 1024,
     ARENA_BYTES = 1024,
 };
 
@@ -154,22 +152,16 @@ static bool may_still_read(struct ph_conn *conn, struct ph_imap_session *session
     return result == PH_OK;
 }
 
-static enum ph_step run_command(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes text)
+/* Runs the session's command, unless the parser has a COMPLAINT or a NAME_REFUSAL. */
+static enum ph_step run_parsed(struct ph_conn *conn, struct ph_imap_session *session, const char *complaint,
+                               const char *name_refusal)
 {
-    struct ph_imap_reader reader;
-    struct ph_imap_command *command = ph_arena_zalloc(&session->arena, sizeof *command);
-    text = ph_arena_bytes(&session->arena, text);
-    bool is_utf8 = (session->enabled & (PH_IMAP_ENABLED_UTF8 | PH_IMAP_ENABLED_REV2)) != 0;
-    ph_imap_reader_init(&reader, text, &session->arena, is_utf8);
-    reader.separator = session->separator;
-    session->command = command;
-    const char *complaint = ph_imap_parse(&reader, command);
+    const struct ph_imap_command *command = session->command;
     const struct ph_imap_row *row = command->row;
-    if (row != NULL && (row->flags & PH_IMAP_ROW_SECRET) != 0) {
-        session->secret = (void *)text.ptr;
-        session->secret_len = text.len;
+    if (row == NULL) {
+        return ph_imap_bad(conn, session, complaint != NULL ? complaint : "Unknown command");
     }
-    if (row != NULL && check_state(session, row) != NULL) {
+    if (check_state(session, row) != NULL) {
         complaint = check_state(session, row);
     }
     if (complaint == NULL && lacks_uid(session, command)) {
@@ -182,11 +174,11 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_imap_session *se
         return ph_imap_refuse(conn, session,
                               "[PRIVACYREQUIRED] Use STARTTLS with a client certificate first");
     }
-    if (reader.name_refusal != NULL) {
+    if (name_refusal != NULL) {
         if (row->run == ph_imap_select) {
             ph_imap_close_previous(conn, session);
         }
-        return ph_imap_no(conn, session, reader.name_refusal);
+        return ph_imap_no(conn, session, name_refusal);
     }
     enum ph_step step;
     if (row->states == PH_IMAP_SELECTED && !may_still_read(conn, session, &step)) {
@@ -196,6 +188,23 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_imap_session *se
         return ph_imap_no(conn, session, "[READ-ONLY] The mailbox is read-only");
     }
     return row->run(conn, session, command);
+}
+
+static enum ph_step run_command(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes text)
+{
+    struct ph_imap_reader reader;
+    struct ph_imap_command *command = ph_arena_zalloc(&session->arena, sizeof *command);
+    text = ph_arena_bytes(&session->arena, text);
+    bool is_utf8 = (session->enabled & (PH_IMAP_ENABLED_UTF8 | PH_IMAP_ENABLED_REV2)) != 0;
+    ph_imap_reader_init(&reader, text, &session->arena, is_utf8);
+    reader.separator = session->separator;
+    session->command = command;
+    const char *complaint = ph_imap_parse(&reader, command);
+    if (command->row != NULL && (command->row->flags & PH_IMAP_ROW_SECRET) != 0) {
+        session->secret = (void *)text.ptr;
+        session->secret_len = text.len;
+    }
+    return run_parsed(conn, session, complaint, reader.name_refusal);
 }
 
 /* ---- Framing ---- */
@@ -228,25 +237,49 @@ static void begin_next(struct ph_imap_session *session)
     session->scanned = 0;
 }
 
+/* Answers input that is not a whole command. */
+static enum ph_step answer_framing(struct ph_conn *conn, struct ph_imap_session *session,
+                                   enum ph_imap_request_kind kind)
+{
+    switch (kind) {
+    case PH_IMAP_REQUEST_LITERAL_AWAITED:
+        ph_buf_str(ph_conn_out(conn), "+ Ready for literal data\r\n");
+        return PH_STEP_AGAIN;
+    case PH_IMAP_REQUEST_LITERAL_REFUSED:
+        begin_next(session);
+        return ph_imap_bad(conn, session, "[TOOBIG] The literal is too large");
+    case PH_IMAP_REQUEST_LITERAL_TOO_LARGE:
+        return ph_imap_hang_up(conn, "[TOOBIG] The literal is too large", "literal too large");
+    case PH_IMAP_REQUEST_TOO_LONG:
+        return session->mode == PH_IMAP_MODE_COMMAND
+                   ? ph_imap_hang_up(conn, "[TOOBIG] The command is too long", "command too long")
+                   : ph_imap_hang_up(conn, "[TOOBIG] The line is too long", "line too long");
+    case PH_IMAP_REQUEST_HAS_NUL:
+        begin_next(session);
+        return ph_imap_bad(conn, session, "A line must not contain NUL");
+    default: return wait_for_more(conn, session);
+    }
+}
+
 /* Refuses the command whose beginning HEAD is, for its literal. */
 static enum ph_step refuse_literal(struct ph_conn *conn, struct ph_imap_session *session,
                                    struct ph_bytes head, const struct ph_imap_literal *literal)
 {
     if (!literal->is_sync) {
-        return ph_imap_hang_up(conn, "[TOOBIG] The literal is too large", "literal too large");
+        return answer_framing(conn, session, PH_IMAP_REQUEST_LITERAL_TOO_LARGE);
     }
     struct ph_imap_reader reader;
     session->command = ph_arena_zalloc(&session->arena, sizeof *session->command);
     ph_imap_reader_init(&reader, ph_arena_bytes(&session->arena, head), &session->arena, true);
-    (void)ph_imap_parse(&reader, session->command); /* for the tag */
+    (void)ph_imap_parse_name(&reader, session->command); /* for the tag */
     const struct ph_imap_row *row = session->command->row;
     session->command->row = NULL;
     begin_next(session);
-    if (row != NULL && row->run == ph_imap_setmetadata && session->user != NULL &&
+    if (row != NULL && row->run == ph_imap_setmetadata &&
         literal->len > ph_imap_context_of(conn)->metadata.value_max_bytes) {
         return ph_imap_no(conn, session, ph_imap_metadata_too_long(conn, session));
     }
-    return ph_imap_bad(conn, session, "[TOOBIG] The literal is too large");
+    return answer_framing(conn, session, PH_IMAP_REQUEST_LITERAL_REFUSED);
 }
 
 /* LITERAL ends the line that HEAD ends with. False: *OUT_STEP is to be returned, and HEAD is consumed. */
@@ -254,8 +287,7 @@ static bool take_literal(struct ph_conn *conn, struct ph_imap_session *session, 
                          size_t max, const struct ph_imap_literal *literal, enum ph_step *out_step)
 {
     bool is_utf8 = (session->enabled & (PH_IMAP_ENABLED_UTF8 | PH_IMAP_ENABLED_REV2)) != 0;
-    bool may_append = (session->state & (PH_IMAP_AUTHENTICATED | PH_IMAP_SELECTED)) != 0;
-    if (may_append && ph_imap_append_is_at_message(head, is_utf8, ph_conn_arena(conn))) {
+    if (ph_imap_append_is_at_message(head, is_utf8, ph_conn_arena(conn))) {
         begin_next(session);
         *out_step = ph_imap_append_begin(conn, session, ph_arena_bytes(&session->arena, head), literal);
         return false;
@@ -265,28 +297,16 @@ static bool take_literal(struct ph_conn *conn, struct ph_imap_session *session, 
         return false;
     }
     if (literal->is_sync) {
-        ph_buf_str(ph_conn_out(conn), "+ Ready for literal data\r\n");
+        (void)answer_framing(conn, session, PH_IMAP_REQUEST_LITERAL_AWAITED);
     }
     session->scanned = literal->at + (size_t)literal->len;
     return true;
 }
 
-/* Returns the length limit of the command at the start of INPUT. */
-static size_t command_max(const struct ph_imap_session *session, struct ph_bytes input)
-{
-    struct ph_imap_reader reader;
-    struct ph_bytes start = ph_bytes_first(input, (size_t)2 * PH_IMAP_TAG_MAX);
-    ph_imap_reader_init(&reader, ph_bytes_from(start, ph_bytes_find(start, ' ')), NULL, false);
-    if (ph_imap_take(&reader, ' ') && ph_bytes_istarts(reader.rest, PH_BYTES("ID "))) {
-        return ID_COMMAND_MAX;
-    }
-    return session->state == PH_IMAP_NOT_AUTHENTICATED ? LOGIN_COMMAND_MAX : PH_IMAP_COMMAND_MAX;
-}
-
 static enum ph_step command_input(struct ph_conn *conn, struct ph_imap_session *session,
                                   struct ph_bytes input, size_t *out_consumed)
 {
-    size_t max = command_max(session, input);
+    size_t max = ph_imap_command_max(input, PH_IMAP_COMMAND_MAX);
     for (;;) {
         struct ph_imap_literal literal;
         size_t len = 0;
@@ -295,11 +315,10 @@ static enum ph_step command_input(struct ph_conn *conn, struct ph_imap_session *
         case PH_IMAP_FRAME_NEEDS_MORE: return wait_for_more(conn, session);
         case PH_IMAP_FRAME_TOO_LONG:
             *out_consumed = input.len;
-            return ph_imap_hang_up(conn, "[TOOBIG] The command is too long", "command too long");
+            return answer_framing(conn, session, PH_IMAP_REQUEST_TOO_LONG);
         case PH_IMAP_FRAME_BAD_LINE:
             *out_consumed = len;
-            begin_next(session);
-            return ph_imap_bad(conn, session, "A line must not contain NUL");
+            return answer_framing(conn, session, PH_IMAP_REQUEST_HAS_NUL);
         case PH_IMAP_FRAME_LITERAL:
             if (take_literal(conn, session, ph_bytes_first(input, len), max, &literal, &step)) {
                 break;
@@ -316,44 +335,100 @@ static enum ph_step command_input(struct ph_conn *conn, struct ph_imap_session *
     }
 }
 
-/* A line that is no command: an answer in a SASL exchange, DONE. */
-static enum ph_step line_input(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes input,
+static enum ph_step idle_input(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes input,
                                size_t *out_consumed)
 {
-    bool is_sasl = session->mode == PH_IMAP_MODE_SASL;
-    size_t max = is_sasl ? PH_IMAP_SASL_LINE_MAX : PH_IMAP_IDLE_LINE_MAX;
-    size_t end = ph_bytes_find(ph_bytes_first(input, max), '\n');
-    if (end == ph_bytes_first(input, max).len) {
-        if (input.len < max) {
-            return wait_for_more(conn, session);
-        }
-        *out_consumed = input.len;
-        return ph_imap_hang_up(conn, "[TOOBIG] The line is too long", "line too long");
+    struct ph_bytes line;
+    const enum ph_imap_request_kind kind =
+        ph_imap_take_line(input, PH_IMAP_IDLE_LINE_MAX, &line, out_consumed);
+    if (kind != PH_IMAP_REQUEST_COMMAND) {
+        return answer_framing(conn, session, kind);
     }
-    *out_consumed = end + 1;
     begin_next(session);
-    struct ph_bytes line = ph_imap_frame_text(ph_bytes_first(input, end + 1), 0);
-    return is_sasl ? ph_imap_sasl_line(conn, session, line) : ph_imap_idle_line(conn, session, line);
+    return ph_imap_idle_line(conn, session, line);
+}
+
+/* ---- Before login ---- */
+
+static enum ph_step run_request(struct ph_conn *conn, struct ph_imap_session *session,
+                                const struct ph_imap_request *request)
+{
+    if (request->kind == PH_IMAP_REQUEST_INCOMPLETE || request->kind == PH_IMAP_REQUEST_TOO_LONG) {
+        return answer_framing(conn, session, request->kind);
+    }
+    if (session->mode == PH_IMAP_MODE_SASL) {
+        begin_next(session);
+        return ph_imap_sasl_line(conn, session, request->first);
+    }
+    if (request->kind == PH_IMAP_REQUEST_COMMAND || request->kind == PH_IMAP_REQUEST_LITERAL_REFUSED) {
+        session->command = ph_imap_command_of(request, &session->arena);
+    }
+    if (request->kind != PH_IMAP_REQUEST_COMMAND) {
+        return answer_framing(conn, session, request->kind);
+    }
+    begin_next(session);
+    return run_parsed(
+        conn, session,
+        request->complaint.len > 0 ? ph_arena_strdup(&session->arena, request->complaint) : NULL, NULL);
 }
 
 /* ---- What the net layer calls ---- */
 
-static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
+static bool is_in_time(struct ph_conn *conn, struct ph_imap_session *session)
 {
-    struct ph_imap_session *session = ph_conn_session(conn);
     uint64_t now_us = ph_mono_us(ph_conn_clock(conn));
     if (is_too_slow(conn, session, now_us)) {
         session->end = "timeout";
+        return false;
+    }
+    if (session->mode == PH_IMAP_MODE_COMMAND) {
+        session->command_us = now_us; /* its last octets may have come */
+    }
+    return true;
+}
+
+static unsigned service_read_mode(struct ph_conn *conn)
+{
+    const struct ph_imap_session *session = ph_conn_session(conn);
+    return session->mode == PH_IMAP_MODE_SASL;
+}
+
+static enum ph_step service_request(struct ph_conn *conn, const void *request)
+{
+    struct ph_imap_session *session = ph_conn_session(conn);
+    return is_in_time(conn, session) ? after(conn, session, run_request(conn, session, request))
+                                     : PH_STEP_CLOSE;
+}
+
+static enum ph_step input_before_login(struct ph_conn *conn, struct ph_imap_session *session,
+                                       struct ph_bytes input, size_t *out_consumed)
+{
+    enum ph_reading reading;
+    enum ph_step step;
+    do {
+        struct ph_imap_request request = {0};
+        reading = ph_imap_read(&session->scanned, service_read_mode(conn), input, ph_conn_arena(conn),
+                               &request, out_consumed);
+        step = service_request(conn, &request);
+    } while (reading == PH_READING_CONTINUES && step == PH_STEP_AGAIN);
+    return step;
+}
+
+static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
+{
+    struct ph_imap_session *session = ph_conn_session(conn);
+    if (session->state == PH_IMAP_NOT_AUTHENTICATED) {
+        return input_before_login(conn, session, input, out_consumed);
+    }
+    if (!is_in_time(conn, session)) {
         return PH_STEP_CLOSE;
     }
     switch (session->mode) {
-    case PH_IMAP_MODE_COMMAND:
-        session->command_us = now_us; /* its last octets may have come */
-        return after(conn, session, command_input(conn, session, input, out_consumed));
-    case PH_IMAP_MODE_SASL:
-    case PH_IMAP_MODE_IDLE: return after(conn, session, line_input(conn, session, input, out_consumed));
+    case PH_IMAP_MODE_COMMAND: return after(conn, session, command_input(conn, session, input, out_consumed));
+    case PH_IMAP_MODE_IDLE: return after(conn, session, idle_input(conn, session, input, out_consumed));
     case PH_IMAP_MODE_APPEND:
         return after(conn, session, ph_imap_append_input(conn, session, input, out_consumed));
+    case PH_IMAP_MODE_SASL: break;
     }
     return PH_STEP_CLOSE;
 }
@@ -439,5 +514,8 @@ const struct ph_service ph_imap_service = {
     .woken = service_woken,
     .goodbye = service_goodbye,
     .is_engaged = service_is_engaged,
+    .reader = &ph_imap_reader_before_login,
+    .read_mode = service_read_mode,
+    .request = service_request,
     .closed = service_closed,
 };

@@ -155,6 +155,8 @@ struct ph_imap_row {
 const struct ph_imap_row *ph_imap_row_find(struct ph_bytes name, bool is_uid);
 /* For metrics: rows are numbered from 1; 0 for NULL. */
 unsigned ph_imap_row_number(const struct ph_imap_row *row);
+/* NULL: no such number. */
+const struct ph_imap_row *ph_imap_row_at(unsigned number);
 ph_metrics_command_name ph_imap_row_name;
 
 /* ---- Replies (reply.c) ---- */

@@ -75,6 +75,11 @@ unsigned ph_managesieve_command_number(const struct ph_managesieve_command *comm
     return (unsigned)(command - commands) + 1;
 }
 
+const struct ph_managesieve_command *ph_managesieve_command_at(unsigned number)
+{
+    return number >= 1 && number <= COMMAND_COUNT ? &commands[number - 1] : NULL;
+}
+
 const char *ph_managesieve_command_name(unsigned number)
 {
     return number <= COMMAND_COUNT ? commands[number - 1].name : NULL;

@@ -65,15 +65,15 @@ enum ph_step ph_managesieve_authenticate(struct ph_conn *conn, struct ph_manages
     return PH_STEP_PARK;
 }
 
-enum ph_step ph_managesieve_sasl_response(struct ph_conn *conn, struct ph_managesieve_session *session)
+enum ph_step ph_managesieve_sasl_response(struct ph_conn *conn, struct ph_managesieve_session *session,
+                                          const struct ph_managesieve_request *request)
 {
-    const struct ph_managesieve_parser *parser = &session->parser;
     session->is_sasl_open = false;
-    if (parser->problem != NULL || parser->is_too_large || parser->word_count > 1) {
+    if (request->problem.len > 0 || request->is_too_large || request->word_count > 1) {
         ph_login_free(&session->login);
         return ph_managesieve_refuse(conn, "NO", "The response must be one string");
     }
-    switch (ph_conn_login_answer(conn, &session->login, ph_managesieve_parser_word(parser, 0))) {
+    switch (ph_conn_login_answer(conn, &session->login, request->words[0])) {
     case PH_LOGIN_ANSWER_TAKEN: return PH_STEP_PARK;
     case PH_LOGIN_ANSWER_CANCELLED: return ph_managesieve_refuse(conn, "NO", "Authentication cancelled");
     default: return ph_managesieve_refuse(conn, "NO", "Invalid base64 in the response");

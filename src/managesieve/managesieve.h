@@ -27,5 +27,6 @@ struct ph_managesieve_context {
 };
 
 extern const struct ph_service ph_managesieve_service;
+extern const struct ph_reader ph_managesieve_reader;
 
 #endif

@@ -5,6 +5,7 @@ sources = files(
   'login.c',
   'parser.c',
   'replies.c',
+  'request.c',
   'scripts.c',
   'session.c',
 )

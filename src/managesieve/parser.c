@@ -190,6 +190,11 @@ struct ph_bytes ph_managesieve_parser_word(const struct ph_managesieve_parser *p
     return end > start ? ph_bytes_of(parser->text.ptr + start, end - start) : PH_BYTES("");
 }
 
+bool ph_managesieve_parser_is_complete(const struct ph_managesieve_parser *parser)
+{
+    return parser->state == DONE;
+}
+
 void ph_managesieve_parser_reset(struct ph_managesieve_parser *parser)
 {
     ph_buf_wipe(&parser->text);

@@ -49,6 +49,7 @@ enum ph_managesieve_parse ph_managesieve_parser_feed(struct ph_managesieve_parse
                                                      struct ph_bytes input, size_t *out_consumed);
 /* Returns the decoded word INDEX, which lives until the reset. Its ptr is NULL only if there is no such word. */
 struct ph_bytes ph_managesieve_parser_word(const struct ph_managesieve_parser *parser, unsigned index);
+bool ph_managesieve_parser_is_complete(const struct ph_managesieve_parser *parser);
 /* Wipes and frees the words. */
 void ph_managesieve_parser_reset(struct ph_managesieve_parser *parser);
 

@@ -7,19 +7,11 @@
 #include <stdlib.h>
 
 #include "net/conn_certificate.h"
-#include "sieve/script.h"
 
 enum {
     FIRST_TIMEOUT_MS = 60 * 1000,
     LOGIN_TIMEOUTS = 3, /* a client must log in within this many login timeouts, however busy it is */
-    LINE_BYTES = 16 * 1024,
 };
-
-/* Before login a command only has to hold a SASL response. */
-static const struct ph_managesieve_budget login_budget = {LINE_BYTES, LINE_BYTES};
-/* After login an oversized script is discarded, so that the client gets an answer and the session continues. */
-static const struct ph_managesieve_budget user_budget = {PH_SIEVE_SCRIPT_BYTES_MAX + LINE_BYTES, UINT64_C(64)
-                                                                                                     << 20};
 
 static enum ph_step service_open(struct ph_conn *conn)
 {
@@ -55,16 +47,14 @@ static enum ph_step after(struct ph_conn *conn, struct ph_managesieve_session *s
     return step;
 }
 
-static enum ph_step run_command(struct ph_conn *conn, struct ph_managesieve_session *session, uint64_t now_us)
+static enum ph_step run_command(struct ph_conn *conn, struct ph_managesieve_session *session,
+                                const struct ph_managesieve_request *request, uint64_t now_us)
 {
-    const struct ph_managesieve_parser *parser = &session->parser;
     const bool is_logged_in = session->user != NULL;
-    if (parser->word_count == 0 && parser->problem == NULL) {
+    if (request->word_count == 0 && request->problem.len == 0) {
         return PH_STEP_AGAIN;
     }
-    const struct ph_managesieve_command *command =
-        parser->words[0].is_string ? NULL
-                                   : ph_managesieve_command_find(ph_managesieve_parser_word(parser, 0));
+    const struct ph_managesieve_command *command = ph_managesieve_command_at(request->command);
     if (command == NULL) {
         ph_conn_count_command(conn, 0, true, 0);
         return ph_managesieve_refuse(conn, "NO", "Unknown command");
@@ -79,18 +69,16 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_managesieve_sess
         return ph_managesieve_refuse(conn, "NO (ENCRYPT-NEEDED)",
                                      "Use STARTTLS with a client certificate first");
     }
-    if (parser->problem != NULL) {
-        return ph_managesieve_refuse(conn, "NO", parser->problem);
+    if (request->problem.len > 0) {
+        return ph_managesieve_refuse(conn, "NO", ph_arena_strdup(ph_conn_arena(conn), request->problem));
     }
-    if (parser->is_too_large) {
+    if (request->is_too_large) {
         return ph_managesieve_refuse(conn, "NO (QUOTA/MAXSIZE)", "The script is too large");
     }
-    if (!ph_managesieve_command_accepts(command, parser)) {
+    if (!request->has_right_arguments) {
         return ph_managesieve_refuse(conn, "NO", command->usage);
     }
-    const struct ph_bytes arguments[] = {ph_managesieve_parser_word(parser, 1),
-                                         ph_managesieve_parser_word(parser, 2)};
-    return command->run(conn, session, arguments);
+    return command->run(conn, session, &request->words[1]);
 }
 
 /* Every input restarts the idle timeout, so the time until login and the time for one command have limits of their own. */
@@ -103,29 +91,46 @@ static bool is_too_slow(struct ph_conn *conn, const struct ph_managesieve_sessio
            (session->user == NULL && now_us - session->unauthenticated_us > LOGIN_TIMEOUTS * timeout_us);
 }
 
-static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
+static enum ph_step service_request(struct ph_conn *conn, const void *parsed)
 {
     struct ph_managesieve_session *session = ph_conn_session(conn);
+    const struct ph_managesieve_request *request = parsed;
     const uint64_t now_us = ph_mono_us(ph_conn_clock(conn));
-    *out_consumed = 0;
-    if (session->parser.total_bytes == 0) {
+    if (!session->is_reading) {
         session->started_us = now_us;
     }
     if (is_too_slow(conn, session, now_us)) {
         return ph_managesieve_close(conn, "BYE", "Timeout", "timeout");
     }
-    switch (ph_managesieve_parser_feed(&session->parser, session->user != NULL ? &user_budget : &login_budget,
-                                       input, out_consumed)) {
+    session->is_reading = request->parse == PH_MANAGESIEVE_NEEDS_MORE;
+    switch (request->parse) {
     case PH_MANAGESIEVE_NEEDS_MORE: return PH_STEP_READ;
     case PH_MANAGESIEVE_OVER_BUDGET:
         return ph_managesieve_close(conn, session->user != NULL ? "BYE (QUOTA/MAXSIZE)" : "BYE",
                                     "The command is too long", "line too long");
     case PH_MANAGESIEVE_COMPLETE: break;
     }
-    const enum ph_step step = session->is_sasl_open ? ph_managesieve_sasl_response(conn, session)
-                                                    : run_command(conn, session, now_us);
-    ph_managesieve_parser_reset(&session->parser);
-    return after(conn, session, step);
+    return after(conn, session,
+                 session->is_sasl_open ? ph_managesieve_sasl_response(conn, session, request)
+                                       : run_command(conn, session, request, now_us));
+}
+
+static unsigned service_read_mode(struct ph_conn *conn)
+{
+    const struct ph_managesieve_session *session = ph_conn_session(conn);
+    return session->user != NULL;
+}
+
+static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
+{
+    struct ph_managesieve_session *session = ph_conn_session(conn);
+    struct ph_managesieve_request request = {0};
+    (void)ph_managesieve_read(&session->parser, service_read_mode(conn), input, NULL, &request, out_consumed);
+    const enum ph_step step = service_request(conn, &request);
+    if (request.parse == PH_MANAGESIEVE_COMPLETE) {
+        ph_managesieve_parser_reset(&session->parser); /* an idle session keeps no script and no password */
+    }
+    return step;
 }
 
 static enum ph_step service_resume(struct ph_conn *conn)
@@ -151,7 +156,7 @@ static void service_tls_started(struct ph_conn *conn)
 static bool service_is_engaged(struct ph_conn *conn)
 {
     const struct ph_managesieve_session *session = ph_conn_session(conn);
-    return session->is_sasl_open || (session->user != NULL && session->parser.total_bytes > 0);
+    return session->is_sasl_open || (session->user != NULL && session->is_reading);
 }
 
 static void service_goodbye(struct ph_conn *conn, enum ph_close_reason reason)
@@ -198,5 +203,8 @@ const struct ph_service ph_managesieve_service = {
     .tls_started = service_tls_started,
     .goodbye = service_goodbye,
     .is_engaged = service_is_engaged,
+    .reader = &ph_managesieve_reader,
+    .read_mode = service_read_mode,
+    .request = service_request,
     .closed = service_closed,
 };

@@ -9,7 +9,7 @@
 #define PH_MANAGESIEVE_SESSION_H
 
 #include "managesieve/managesieve.h"
-#include "managesieve/parser.h"
+#include "managesieve/request.h"
 
 struct ph_managesieve_session {
     struct ph_managesieve_parser parser;
@@ -17,6 +17,7 @@ struct ph_managesieve_session {
     char *user;                                   /* canonical */
     struct ph_login *login;                       /* while one runs */
     bool is_sasl_open;
+    bool is_reading; /* a command has begun to arrive */
     bool has_failed; /* the last reply was NO or BYE */
     unsigned error_count;
     uint64_t opened_us;
@@ -49,6 +50,8 @@ struct ph_managesieve_command {
 const struct ph_managesieve_command *ph_managesieve_command_find(struct ph_bytes name);
 /* For metrics: commands are numbered from 1. */
 unsigned ph_managesieve_command_number(const struct ph_managesieve_command *command);
+/* Returns NULL if there is no such number. */
+const struct ph_managesieve_command *ph_managesieve_command_at(unsigned number);
 ph_metrics_command_name ph_managesieve_command_name;
 /* Tests whether the words after the first match COMMAND's arguments. */
 bool ph_managesieve_command_accepts(const struct ph_managesieve_command *command,
@@ -56,7 +59,8 @@ bool ph_managesieve_command_accepts(const struct ph_managesieve_command *command
 
 /* login.c */
 ph_managesieve_handler ph_managesieve_authenticate, ph_managesieve_unauthenticate, ph_managesieve_starttls;
-enum ph_step ph_managesieve_sasl_response(struct ph_conn *conn, struct ph_managesieve_session *session);
+enum ph_step ph_managesieve_sasl_response(struct ph_conn *conn, struct ph_managesieve_session *session,
+                                          const struct ph_managesieve_request *request);
 enum ph_step ph_managesieve_login_resumed(struct ph_conn *conn, struct ph_managesieve_session *session);
 /* Writes the capabilities, and OK with TEXT. */
 enum ph_step ph_managesieve_capabilities(struct ph_conn *conn, const char *text);

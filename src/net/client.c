@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/problems.h"
 #include "net/net-private.h"
+#include "net/ports.h"
 
 enum {
     OTHER_DESCRIPTORS = 1024, /* for listeners, the store and spools */
@@ -104,7 +105,16 @@ static void start_connecting(struct ph_client *client, int fd, const union socke
         }
     }
     if (connect(fd, &peer->any, len) != 0 && errno != EINPROGRESS) {
-        set_errno_failure(client, errno);
+        const int errnum = errno;
+        struct ph_error blocked = {0};
+        struct ph_address address;
+        ph_address_from_sockaddr(&peer->any, &address);
+        if (errnum == EACCES && address.family == PH_ADDRESS_IP &&
+            ph_port_check(address.port, &blocked) != PH_OK) {
+            (void)ph_fail(&client->failure, PH_EUNAVAILABLE, "%s", blocked.text);
+        } else {
+            set_errno_failure(client, errnum);
+        }
     }
 }
 

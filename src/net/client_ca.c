@@ -16,6 +16,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "net/form.h"
 #include "net/x509_file.h"
 
 enum {
@@ -88,13 +89,19 @@ static int read_content(const struct ph_client_ca_options *options, struct conte
     return fill_store(content) ? PH_OK : ph_fail(err, PH_EUNAVAILABLE, "out of memory");
 }
 
+static struct ph_client_ca *empty_ca(struct ph_bytes crl_file, bool is_required)
+{
+    struct ph_client_ca *ca = ph_zalloc(sizeof *ca);
+    ca->crl_file = ph_bytes_dup(crl_file);
+    ca->is_required = is_required;
+    pthread_mutex_init(&ca->lock, NULL);
+    return ca;
+}
+
 int ph_client_ca_new(const struct ph_client_ca_options *options, struct ph_client_ca **out_ca,
                      struct ph_error *err)
 {
-    struct ph_client_ca *ca = ph_zalloc(sizeof *ca);
-    ca->crl_file = ph_strdup(options->crl_file);
-    ca->is_required = options->is_required;
-    pthread_mutex_init(&ca->lock, NULL);
+    struct ph_client_ca *ca = empty_ca(ph_bytes_str(options->crl_file), options->is_required);
     const int result = read_content(options, &ca->content, err);
     if (result != PH_OK) {
         ph_client_ca_free(&ca);
@@ -144,6 +151,57 @@ STACK_OF(X509_NAME) * ph_client_ca_names(struct ph_client_ca *ca)
     }
     pthread_mutex_unlock(&ca->lock);
     return names;
+}
+
+/* ---- A copy in another process ---- */
+
+struct exported {
+    bool is_required;
+    struct ph_bytes crl_file;
+    struct ph_bytes authorities;
+    struct ph_bytes crls;
+};
+
+static const struct ph_field exported_fields[] = {
+    PH_FIELD(struct exported, is_required, FLAG, 1),
+    PH_FIELD(struct exported, crl_file, BYTES, INT32_MAX),
+    PH_FIELD(struct exported, authorities, BYTES, INT32_MAX),
+    PH_FIELD(struct exported, crls, BYTES, INT32_MAX),
+};
+static const struct ph_form exported_form = PH_FORM(struct exported, exported_fields);
+
+void ph_client_ca_export(struct ph_client_ca *ca, struct ph_buf *out)
+{
+    struct ph_buf authorities = PH_BUF(SIZE_MAX);
+    struct ph_buf crls = PH_BUF(SIZE_MAX);
+    pthread_mutex_lock(&ca->lock);
+    for (int i = 0; i < sk_X509_num(ca->content.authorities); i++) {
+        ph_x509_pack_certificate(sk_X509_value(ca->content.authorities, i), &authorities);
+    }
+    for (int i = 0; i < sk_X509_CRL_num(ca->content.crls); i++) {
+        ph_x509_pack_crl(sk_X509_CRL_value(ca->content.crls, i), &crls);
+    }
+    pthread_mutex_unlock(&ca->lock);
+    const struct exported exported = {ca->is_required, ph_bytes_str(ca->crl_file), ph_buf_view(&authorities),
+                                      ph_buf_view(&crls)};
+    ph_form_pack(&exported_form, &exported, out);
+    ph_buf_fini(&authorities);
+    ph_buf_fini(&crls);
+}
+
+int ph_client_ca_import(struct ph_bytes exported, struct ph_client_ca **out_ca, struct ph_error *err)
+{
+    struct exported parts;
+    const bool is_whole = ph_form_unpack(&exported_form, exported, &parts);
+    struct ph_client_ca *ca = empty_ca(parts.crl_file, parts.is_required);
+    ca->content.authorities = ph_x509_unpack_certificates(parts.authorities);
+    ca->content.crls = ph_x509_unpack_crls(parts.crls);
+    if (!is_whole || ca->content.authorities == NULL || ca->content.crls == NULL ||
+        !fill_store(&ca->content)) {
+        ph_client_ca_free(&ca);
+    }
+    *out_ca = ca;
+    return ca != NULL ? PH_OK : ph_fail(err, PH_EINVALID, "the CAs of a listener are malformed");
 }
 
 /* ---- Verification ---- */
@@ -268,40 +326,64 @@ int ph_client_ca_check_crls(struct ph_client_ca *ca, int64_t now_s, struct ph_er
 
 /* ---- The log ---- */
 
-/* Logs and frees TEXT. The peer chose it, so it is cut to leave room for the other fields. */
-static void log_text(struct ph_log_line *line, const char *key, BIO *text)
+/* Copies and frees TEXT. The peer chose it, so it is cut to leave room for the other fields. */
+static struct ph_bytes take_text(BIO *text, struct ph_arena *arena)
 {
     char *bytes = NULL;
     const long len = text == NULL ? 0 : BIO_get_mem_data(text, &bytes);
-    if (len > 0) {
-        ph_log_bytes(line, key, ph_bytes_first(ph_bytes_of(bytes, (size_t)len), LOGGED_BYTES_MAX));
-    }
+    const struct ph_bytes copy =
+        ph_arena_bytes(arena, ph_bytes_first(ph_bytes_of(bytes, (size_t)len), LOGGED_BYTES_MAX));
     BIO_free(text);
+    return copy;
 }
 
-static void log_name(struct ph_log_line *line, const char *key, const X509_NAME *name)
+static struct ph_bytes text_of_name(const X509_NAME *name, struct ph_arena *arena)
 {
     BIO *text = BIO_new(BIO_s_mem());
     if (text != NULL) {
         (void)X509_NAME_print_ex(text, name, 0, XN_FLAG_RFC2253 & ~(unsigned long)ASN1_STRFLGS_ESC_MSB);
     }
-    log_text(line, key, text);
+    return take_text(text, arena);
 }
 
-void ph_client_certificate_log(struct ph_log_line *line, const X509 *leaf, const struct ph_error *failure)
+void ph_certificate_names_of(const X509 *leaf, struct ph_arena *arena, struct ph_certificate_names *out_names)
+{
+    BIO *serial = BIO_new(BIO_s_mem());
+    if (serial != NULL) {
+        (void)i2a_ASN1_INTEGER(serial, X509_get0_serialNumber(leaf));
+    }
+    out_names->serial = take_text(serial, arena);
+    out_names->subject = text_of_name(X509_get_subject_name(leaf), arena);
+    out_names->issuer = text_of_name(X509_get_issuer_name(leaf), arena);
+}
+
+static void log_text(struct ph_log_line *line, const char *key, struct ph_bytes text)
+{
+    if (text.len > 0) {
+        ph_log_bytes(line, key, text);
+    }
+}
+
+void ph_certificate_names_log(struct ph_log_line *line, const struct ph_certificate_names *names,
+                              const struct ph_error *failure)
 {
     ph_log_str(line, "result", ph_error_name(failure == NULL ? PH_OK : failure->code));
     if (failure != NULL) {
         ph_log_str(line, "reason", failure->text);
     }
-    if (leaf == NULL) {
-        return;
+    log_text(line, "serial", names->serial);
+    log_text(line, "subject", names->subject);
+    log_text(line, "issuer", names->issuer);
+}
+
+void ph_client_certificate_log(struct ph_log_line *line, const X509 *leaf, const struct ph_error *failure)
+{
+    struct ph_certificate_names names = {0};
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    if (leaf != NULL) {
+        ph_certificate_names_of(leaf, &arena, &names);
     }
-    BIO *serial = BIO_new(BIO_s_mem());
-    if (serial != NULL) {
-        (void)i2a_ASN1_INTEGER(serial, X509_get0_serialNumber(leaf));
-    }
-    log_text(line, "serial", serial);
-    log_name(line, "subject", X509_get_subject_name(leaf));
-    log_name(line, "issuer", X509_get_issuer_name(leaf));
+    ph_certificate_names_log(line, &names, failure);
+    ph_arena_fini(&arena);
 }

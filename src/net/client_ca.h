@@ -10,6 +10,8 @@
 
 #include <openssl/x509.h>
 
+#include "base/arena.h"
+#include "base/buf.h"
 #include "base/log.h"
 
 struct ph_client_ca;
@@ -27,6 +29,11 @@ void ph_client_ca_free(struct ph_client_ca **ca);
 /* Moves the CAs and CRLs of FRESH into CA, and frees FRESH. */
 void ph_client_ca_replace(struct ph_client_ca *ca, struct ph_client_ca **fresh);
 
+/* Appends everything that another process needs to make a copy with ph_client_ca_import. */
+void ph_client_ca_export(struct ph_client_ca *ca, struct ph_buf *out);
+int ph_client_ca_import(struct ph_bytes exported, struct ph_client_ca **out_ca,
+                        struct ph_error *err) PH_MUST_USE;
+
 bool ph_client_ca_is_required(const struct ph_client_ca *ca);
 /* Returns the names of the CAs, by which a client chooses its certificate. The caller frees the list. NULL: out of memory. */
 STACK_OF(X509_NAME) * ph_client_ca_names(struct ph_client_ca *ca);
@@ -41,5 +48,16 @@ int ph_client_ca_check_crls(struct ph_client_ca *ca, int64_t now_s, struct ph_er
 
 /* Adds the result to LINE, and the subject, issuer and serial number of LEAF unless it is NULL. FAILURE is NULL after a success. */
 void ph_client_certificate_log(struct ph_log_line *line, const X509 *leaf, const struct ph_error *failure);
+
+/* The same in two steps, so that another process can do the second. */
+struct ph_certificate_names {
+    struct ph_bytes serial;
+    struct ph_bytes subject;
+    struct ph_bytes issuer;
+};
+void ph_certificate_names_of(const X509 *leaf, struct ph_arena *arena,
+                             struct ph_certificate_names *out_names);
+void ph_certificate_names_log(struct ph_log_line *line, const struct ph_certificate_names *names,
+                              const struct ph_error *failure);
 
 #endif

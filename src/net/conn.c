@@ -18,6 +18,7 @@
 
 #include "base/mem.h"
 #include "net/compress.h"
+#include "net/front/link.h"
 #include "net/net-private.h"
 
 /* What epoll always tells; and what it tells of input that is not all octets. */
@@ -70,6 +71,9 @@ static void finish(struct ph_conn *conn)
     ph_registry_remove(conn->listener->pool, conn);
     ph_wake_forget(conn);
     ph_scheduler_forget(conn->listener->pool->scheduler, &conn->pollable);
+    if (conn->front != NULL) {
+        ph_link_free(conn);
+    }
     close(conn->pollable.fd);
     free(conn->in_left);
     free(conn->out_left);
@@ -107,7 +111,17 @@ void ph_conn_ask_close(struct ph_conn *conn, enum ph_close_reason reason)
     }
     /* Ending our input wakes the owner through epoll and leaves a way for the last line. A peer that had its
      * time to read that line, or that does not read at all, is cut off. */
-    shutdown(conn->pollable.fd, is_first ? SHUT_RD : SHUT_RDWR);
+    ph_conn_interrupt(conn, !is_first);
+}
+
+void ph_conn_interrupt(struct ph_conn *conn, bool is_final)
+{
+    if (is_final || !ph_link_is_active(conn)) {
+        shutdown(conn->pollable.fd, is_final ? SHUT_RDWR : SHUT_RD);
+    } else {
+        /* The end of the stream has to mean that the front has written the last line. */
+        ph_scheduler_signal(conn->listener->pool->scheduler, &conn->pollable, EPOLLIN);
+    }
 }
 
 /* ---- Hand-over ---- */
@@ -186,6 +200,7 @@ static bool is_at_rest(struct ph_conn *conn)
     const struct ph_service *service = conn->listener->options.service;
     return !ph_conn_is_outgoing(conn) && conn->next_action == PH_NEXT_INPUT &&
            conn->worker->in_at == conn->worker->in_len && conn->out_left == NULL &&
+           !(ph_link_is_framed(conn) && conn->front->is_incomplete) &&
            (service->is_engaged == NULL || !service->is_engaged(conn));
 }
 

@@ -37,6 +37,7 @@
 #include "net/address.h"
 
 struct ph_conn;
+struct ph_reader;
 struct ph_tls_context;
 
 enum ph_step {
@@ -85,6 +86,11 @@ struct ph_service {
      * its end. Asked each time before the connection waits for input. NULL: never. */
     bool (*is_engaged)(struct ph_conn *conn);
     bool is_for_operators; /* it is served while the server drains, and not counted as a session */
+    /* Until a user has logged in, a front process runs READER (net/reader.h) in the mode that read_mode() returns, and request() is
+     * called instead of input(). All three are NULL if the service cannot have a front. */
+    const struct ph_reader *reader;
+    unsigned (*read_mode)(struct ph_conn *conn);
+    enum ph_step (*request)(struct ph_conn *conn, const void *request);
     /* The last call: release what the session holds. Must not block. */
     void (*closed)(struct ph_conn *conn, enum ph_close_reason reason);
 };

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "net/front/link.h"
 #include "net/net-private.h"
 
 const char *ph_close_reason_name(enum ph_close_reason reason)
@@ -80,22 +81,28 @@ const char *ph_conn_credential(const struct ph_conn *conn)
 
 bool ph_conn_is_tls(const struct ph_conn *conn)
 {
-    return conn->ssl != NULL;
+    return conn->ssl != NULL || (conn->front != NULL && conn->front->tls_version != 0);
 }
 
 const char *ph_conn_tls_version(const struct ph_conn *conn)
 {
-    return conn->ssl == NULL ? "" : SSL_get_version(conn->ssl);
+    if (conn->ssl != NULL || !ph_conn_is_tls(conn)) {
+        return conn->ssl == NULL ? "" : SSL_get_version(conn->ssl);
+    }
+    return conn->front->tls_version == TLS1_3_VERSION ? "TLSv1.3" : "TLSv1.2";
 }
 
 const char *ph_conn_tls_cipher(const struct ph_conn *conn)
 {
-    return conn->ssl == NULL ? "" : SSL_get_cipher_name(conn->ssl);
+    if (conn->ssl != NULL) {
+        return SSL_get_cipher_name(conn->ssl);
+    }
+    return conn->front == NULL ? "" : conn->front->cipher;
 }
 
 bool ph_conn_can_start_tls(const struct ph_conn *conn)
 {
-    return conn->ssl == NULL && conn->listener->options.tls == PH_LISTENER_TLS_START;
+    return !ph_conn_is_tls(conn) && conn->listener->options.tls == PH_LISTENER_TLS_START;
 }
 
 bool ph_conn_is_compressed(const struct ph_conn *conn)
@@ -122,7 +129,7 @@ bool ph_conn_peer_uid(const struct ph_conn *conn, uid_t *out_uid)
 {
     struct ucred credentials;
     socklen_t len = sizeof credentials;
-    if (conn->peer.family != PH_ADDRESS_UNIX ||
+    if (conn->peer.family != PH_ADDRESS_UNIX || ph_link_is_active(conn) ||
         getsockopt(conn->pollable.fd, SOL_SOCKET, SO_PEERCRED, &credentials, &len) != 0) {
         return false;
     }

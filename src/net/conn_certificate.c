@@ -1,11 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * All listeners share the SSL contexts, and SNI moves a handshake from one to another. So the rule is set on the SSL object, and
- * every context has the same verify callback, which finds the listener through the connection.
- *
- * A resumed handshake has no certificate to verify. A listener with a rule therefore issues no tickets and accepts none, not even
- * those of other listeners.
- */
 #include "net/conn_certificate.h"
 
 #include <openssl/ssl.h>
@@ -13,27 +6,12 @@
 #include <time.h>
 
 #include "net/client_ca.h"
+#include "net/front/link.h"
 #include "net/net-private.h"
 
 enum { ADDRESSES_MAX = 16, ADDRESS_BYTES_MAX = 320 };
 
-bool ph_conn_ask_for_certificate(struct ph_conn *conn)
-{
-    static const unsigned char session_context[] = "client certificate";
-    struct ph_client_ca *ca = conn->listener->options.client_ca;
-    if (ca == NULL) {
-        return true;
-    }
-    const int demand = ph_client_ca_is_required(ca) ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
-    SSL_set_verify(conn->ssl, SSL_VERIFY_PEER | demand, NULL);
-    SSL_set_client_CA_list(conn->ssl, ph_client_ca_names(ca));
-    /* In TLS 1.3 this option makes tickets refer to the session cache, which is off. */
-    (void)SSL_set_options(conn->ssl, SSL_OP_NO_TICKET);
-    return SSL_set_num_tickets(conn->ssl, 0) == 1 && SSL_set_app_data(conn->ssl, conn) == 1 &&
-           SSL_set_session_id_context(conn->ssl, session_context, sizeof session_context) == 1;
-}
-
-static void log_certificate(struct ph_conn *conn, const X509 *leaf, const struct ph_error *failure)
+static void log_certificate(void *conn, const X509 *leaf, const struct ph_error *failure)
 {
     struct ph_log_line line;
     ph_conn_log(conn, &line, PH_LOG_INFO, "client-certificate");
@@ -41,28 +19,23 @@ static void log_certificate(struct ph_conn *conn, const X509 *leaf, const struct
     ph_log_end(&line);
 }
 
-int ph_conn_verify_certificate(X509_STORE_CTX *context, void *unused)
+struct ph_client_check ph_conn_client_check(struct ph_conn *conn)
 {
-    (void)unused;
-    const SSL *ssl = X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx());
-    struct ph_conn *conn = SSL_get_app_data(ssl);
-    X509 *leaf = X509_STORE_CTX_get0_cert(context);
-    struct ph_error err = {0};
-    const int code = ph_client_ca_verify(conn->listener->options.client_ca, leaf,
-                                         X509_STORE_CTX_get0_untrusted(context), &err);
-    X509_STORE_CTX_set_error(context, code); /* selects the alert */
-    if (code != X509_V_OK) {
-        log_certificate(conn, leaf, &err);
-    }
-    return code == X509_V_OK;
+    return (struct ph_client_check){conn->listener->options.client_ca, log_certificate, conn};
 }
 
 /* Returns NULL if the client has none. */
 static X509 *verified_certificate(const struct ph_conn *conn)
 {
-    return conn->listener->options.client_ca == NULL || conn->ssl == NULL
-               ? NULL
-               : SSL_get0_peer_certificate(conn->ssl);
+    if (conn->listener->options.client_ca == NULL || !ph_conn_is_tls(conn)) {
+        return NULL;
+    }
+    return conn->ssl != NULL ? SSL_get0_peer_certificate(conn->ssl) : sk_X509_value(conn->front->chain, 0);
+}
+
+static STACK_OF(X509) * sent_chain(const struct ph_conn *conn)
+{
+    return conn->ssl != NULL ? SSL_get_peer_cert_chain(conn->ssl) : conn->front->chain;
 }
 
 void ph_conn_log_certificate(struct ph_conn *conn)
@@ -76,7 +49,7 @@ void ph_conn_log_certificate(struct ph_conn *conn)
 bool ph_conn_must_start_tls(const struct ph_conn *conn)
 {
     const struct ph_client_ca *ca = conn->listener->options.client_ca;
-    return ca != NULL && conn->ssl == NULL && ph_client_ca_is_required(ca);
+    return ca != NULL && !ph_conn_is_tls(conn) && ph_client_ca_is_required(ca);
 }
 
 /* A name without a domain must not stand for a user of the default domain, and a space must not split a name into two. */
@@ -95,8 +68,7 @@ struct ph_bytes ph_conn_certified_addresses(struct ph_conn *conn)
     const struct ph_listener_options *options = &conn->listener->options;
     X509 *leaf = options->has_sasl_external ? verified_certificate(conn) : NULL;
     /* The certificate may have been revoked since the handshake. */
-    if (leaf == NULL || ph_client_ca_verify(options->client_ca, leaf, SSL_get_peer_cert_chain(conn->ssl),
-                                            NULL) != X509_V_OK) {
+    if (leaf == NULL || ph_client_ca_verify(options->client_ca, leaf, sent_chain(conn), NULL) != X509_V_OK) {
         return PH_BYTES("");
     }
     GENERAL_NAMES *names = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);

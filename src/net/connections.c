@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 
 #include "net/credentials.h"
+#include "net/front/link.h"
 #include "net/guest.h"
 #include "net/net-private.h"
 
@@ -46,7 +47,7 @@ static void describe(struct ph_conn *conn, uint64_t now_s, struct ph_connection 
         .has_tls = atomic_load_explicit(&conn->has_tls, memory_order_relaxed),
         .age_s = (uint32_t)(now_s - conn->since_s),
     };
-    ask_kernel(conn->pollable.fd, conn->user, out);
+    ask_kernel(ph_link_is_active(conn) ? conn->front->client_fd : conn->pollable.fd, conn->user, out);
 }
 
 static void describe_guest(const struct ph_guest *guest, uint64_t now_s, struct ph_connection *out)
@@ -208,7 +209,7 @@ static void end_resting(struct ph_pool *pool)
         unsigned char at_rest = PH_CLOSE_AT_REST;
         if (is_session(conn) &&
             atomic_compare_exchange_strong(&conn->close_request, &at_rest, 1 + PH_CLOSE_SHUTDOWN)) {
-            shutdown(conn->pollable.fd, SHUT_RD); /* wakes whoever will be its owner */
+            ph_conn_interrupt(conn, false);
             count++;
         }
     }

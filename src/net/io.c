@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "net/compress.h"
+#include "net/front/link.h"
 #include "net/net-private.h"
 #include "net/tls.h"
 #include "net/tls_batch.h"
@@ -29,14 +30,12 @@ static enum ph_io of_ssl(struct ph_conn *conn, int result)
     }
 }
 
-static void log_tls_failure(struct ph_conn *conn, const char *what)
+void ph_io_log_tls_failure(struct ph_conn *conn, struct ph_bytes reason)
 {
     struct ph_log_line line;
-    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
     ph_conn_log(conn, &line, PH_LOG_INFO, "tls-failed");
-    ph_log_str(&line, "reason", reason == NULL ? what : reason);
+    ph_log_bytes(&line, "reason", reason);
     ph_log_end(&line);
-    ERR_clear_error();
 }
 
 int ph_io_start_tls(struct ph_conn *conn)
@@ -48,14 +47,12 @@ int ph_io_start_tls(struct ph_conn *conn)
     pthread_mutex_lock(&pool->list_lock);
     conn->tls = pool->tls == NULL ? NULL : ph_tls_context_ref(pool->tls);
     pthread_mutex_unlock(&pool->list_lock);
-    ERR_clear_error();
-    conn->ssl = conn->tls == NULL ? NULL : ph_tls_session_new(conn->tls);
-    if (conn->ssl == NULL || SSL_set_fd(conn->ssl, conn->pollable.fd) != 1 ||
-        !ph_conn_ask_for_certificate(conn)) {
-        log_tls_failure(conn, conn->tls == NULL ? "no certificate is configured" : "out of memory");
+    conn->client_check = ph_conn_client_check(conn);
+    const char *failure = ph_tls_accept(conn->tls, conn->pollable.fd, &conn->client_check, &conn->ssl);
+    if (failure != NULL) {
+        ph_io_log_tls_failure(conn, ph_bytes_str(failure));
         return PH_EUNAVAILABLE;
     }
-    SSL_set_accept_state(conn->ssl);
     atomic_store_explicit(&conn->has_tls, true, memory_order_relaxed);
     return PH_OK;
 }
@@ -78,7 +75,7 @@ enum ph_io ph_io_handshake(struct ph_conn *conn)
     } else if (io == PH_IO_END && ph_conn_is_outgoing(conn)) {
         ph_client_note_tls_failure(conn);
     } else if (io == PH_IO_END) {
-        log_tls_failure(conn, "the peer closed the connection");
+        ph_io_log_tls_failure(conn, ph_bytes_str(ph_tls_failure("the peer closed the connection")));
     }
     return io;
 }
@@ -117,8 +114,10 @@ static enum ph_io read_some(struct ph_conn *conn, uint8_t *at, size_t *out_got)
         got = (size_t)result;
         worker->is_dry = got < PH_CONN_READ_BYTES;
     }
-    conn->bytes_in += got;
-    ph_conn_count(conn, PH_COUNT_RECEIVED, got);
+    if (!ph_link_is_framed(conn)) {
+        conn->bytes_in += got;
+        ph_conn_count(conn, PH_COUNT_RECEIVED, got);
+    }
     *out_got = got;
     return PH_IO_OK;
 }
@@ -269,8 +268,31 @@ static enum ph_io write_batch(struct ph_conn *conn, struct ph_bytes text, size_t
     return result;
 }
 
+/* Frames that the stream does not take are kept like finished TLS records. */
+static enum ph_io write_frames(struct ph_conn *conn)
+{
+    struct ph_buf frames = PH_BUF(SIZE_MAX);
+    ph_link_frame_output(conn, &frames);
+    count_sent(conn, conn->worker->out.len);
+    ph_buf_clear(&conn->worker->out);
+    size_t at = 0;
+    enum ph_io result = conn->out_left != NULL ? write_left(conn) : PH_IO_OK;
+    if (result == PH_IO_OK) {
+        result = send_some(conn, ph_buf_view(&frames), &at);
+    }
+    if (result == PH_IO_AGAIN) {
+        keep_rest(conn, ph_bytes_from(ph_buf_view(&frames), at));
+        conn->out_left_encrypted = conn->out_left_len;
+    }
+    ph_buf_fini(&frames);
+    return result;
+}
+
 enum ph_io ph_io_flush(struct ph_conn *conn)
 {
+    if (ph_link_is_framed(conn)) {
+        return write_frames(conn);
+    }
     struct ph_buf *out = conn->compress == NULL ? &conn->worker->out : ph_compress_deflate(conn);
     const struct ph_bytes text = ph_buf_view(out);
     enum ph_io result = conn->out_left != NULL ? write_left(conn) : PH_IO_OK;

@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "net/front/front.h"
+#include "net/front/link.h"
 #include "net/net-private.h"
 
 enum { COMPLAINT_MS = 10000 };
@@ -37,7 +39,20 @@ static bool read_local_address(int fd, struct ph_address *out_address)
     return true;
 }
 
-static struct ph_conn *register_connection(struct ph_listener *listener, int fd, const struct sockaddr *addr)
+/* Takes the core's end of STREAM. Returns NULL, or why the connection cannot be served. */
+static const char *pass_to_front(struct ph_conn *conn, int stream[2])
+{
+    const struct ph_listener *listener = conn->listener;
+    if (!ph_front_pass(listener->options.front, listener->front_number, conn->pollable.fd, stream[1])) {
+        return "the front process is not available";
+    }
+    ph_link_attach(conn, stream[0]);
+    stream[0] = -1;
+    return NULL;
+}
+
+static struct ph_conn *register_connection(struct ph_listener *listener, int fd, const struct sockaddr *addr,
+                                           int stream[2])
 {
     struct ph_address peer;
     struct ph_address local = listener->local;
@@ -48,6 +63,9 @@ static struct ph_conn *register_connection(struct ph_listener *listener, int fd,
     }
     struct ph_conn *conn = ph_conn_new(listener, fd, &peer, &local);
     const char *trouble = ph_registry_add(listener->pool, conn);
+    if (trouble == NULL && listener->options.front != NULL) {
+        trouble = pass_to_front(conn, stream);
+    }
     if (trouble != NULL) {
         ph_conn_log_refused(conn, trouble);
         ph_conn_ask_close(conn, PH_CLOSE_REFUSED);
@@ -79,14 +97,25 @@ static struct ph_conn *accept_one(struct ph_listener *listener)
         struct sockaddr_storage space;
     } name = {0};
     socklen_t len = sizeof name;
-    int fd = accept4(listener->pollable.fd, &name.any, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int stream[2] = {-1, -1}; /* made first, so that a lack of descriptors lets the client wait */
+    int fd = -1;
+    if (listener->options.front == NULL ||
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, stream) == 0) {
+        fd = accept4(listener->pollable.fd, &name.any, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    }
     if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM)) {
         complain(listener, errno);
         atomic_store(&listener->is_paused, true);
-        return NULL;
+    } else {
+        (void)ph_listener_arm(listener);
     }
-    (void)ph_listener_arm(listener);
-    return fd < 0 ? NULL : register_connection(listener, fd, &name.any);
+    struct ph_conn *conn = fd < 0 ? NULL : register_connection(listener, fd, &name.any, stream);
+    for (size_t i = 0; i < 2; i++) {
+        if (stream[i] >= 0) {
+            close(stream[i]);
+        }
+    }
+    return conn;
 }
 
 static void accept_ready(struct ph_pollable *pollable, struct ph_worker *worker, uint32_t events)
@@ -96,7 +125,8 @@ static void accept_ready(struct ph_pollable *pollable, struct ph_worker *worker,
     struct ph_pool *pool = listener->pool;
     struct ph_conn *conn = NULL;
     atomic_fetch_add(&pool->accepting, 1);
-    if (atomic_load(&pool->is_held)) {
+    if (atomic_load(&pool->is_held) ||
+        (listener->options.front != NULL && !ph_front_is_ready(listener->options.front))) {
         atomic_store(&listener->is_paused, true);
     } else if (!atomic_load(&pool->is_stopping) && !atomic_load(&listener->is_closed)) {
         conn = accept_one(listener); /* not of a socket that is shut: it would be ready for ever */
@@ -156,6 +186,9 @@ int ph_pool_listen(struct ph_pool *pool, const struct ph_listener_options *optio
     }
     const struct ph_service *service = options->service;
     listener->metrics_at = ph_metrics_add_protocol(pool->metrics, service->name, service->command_name);
+    if (options->front != NULL) {
+        listener->front_number = ph_front_add_listener(options->front, options);
+    }
     listener->next = pool->listeners;
     pool->listeners = listener;
     return PH_OK;

@@ -17,6 +17,7 @@
 
 #include "base/map.h"
 #include "base/span.h"
+#include "net/client_check.h"
 #include "net/listen_socket.h"
 #include "net/pool.h"
 #include "net/scheduler.h"
@@ -37,6 +38,8 @@ enum {
 struct ph_client;
 struct ph_compress;
 struct ph_compress_tools;
+struct ph_front_link;
+struct ph_proxy_header;
 struct ph_tls_batch;
 
 struct ph_worker {
@@ -61,6 +64,7 @@ struct ph_listener {
     size_t metrics_at;       /* where the protocol's slots begin, in every shard */
     char *address;           /* the options' */
     struct ph_address local; /* what it is bound to */
+    unsigned front_number;   /* with options.front */
     bool is_wildcard;        /* and each connection has an address of its own */
     struct ph_listen_socket socket;
     atomic_bool is_paused; /* out of descriptors, or the pool is held: the housekeeper arms it again */
@@ -90,6 +94,7 @@ enum ph_conn_next {
     PH_NEXT_RESUME,
     PH_NEXT_START_TLS,
     PH_NEXT_START_COMPRESS,
+    PH_NEXT_TAKE_BACK, /* the socket, from the front process */
     PH_NEXT_CLOSE,
     PH_NEXT_DRAIN,
 };
@@ -108,6 +113,8 @@ struct ph_conn {
     struct ph_conn **previous;
     SSL *ssl;
     struct ph_tls_context *tls;
+    struct ph_client_check client_check;
+    struct ph_front_link *front;  /* NULL: no front process has had it; set under the list lock */
     struct ph_compress *compress; /* NULL: it is not compressed */
     struct ph_span *span;         /* of the command at hand; NULL: it is not recorded */
     uint8_t *in_left;             /* input that was not consumed, while not owned */
@@ -219,6 +226,8 @@ struct ph_conn *ph_conn_new(struct ph_listener *listener, int fd, const struct p
 /* The ready() of a connection; for a fresh one, EVENTS is 0. */
 void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events);
 void ph_conn_ask_close(struct ph_conn *conn, enum ph_close_reason reason);
+/* Makes the owner look at close_request, or with IS_FINAL breaks the connection. For the owner, or under the list lock. */
+void ph_conn_interrupt(struct ph_conn *conn, bool is_final);
 
 /* wake.c */
 /* It is about to wait for its peer and for news: its interval begins. */
@@ -244,6 +253,14 @@ enum ph_turn ph_conn_turn(struct ph_conn *conn);
 enum ph_turn ph_conn_flush(struct ph_conn *conn);
 /* Write what there is, then close. */
 enum ph_turn ph_conn_close_for(struct ph_conn *conn, enum ph_close_reason reason);
+enum ph_turn ph_conn_go_to(struct ph_conn *conn, enum ph_conn_next next);
+/* Ends the connection without a last write. */
+enum ph_turn ph_conn_break(struct ph_conn *conn, enum ph_close_reason reason);
+/* What follows a PROXY header (NULL: it is invalid) and a handshake (VERSION 0: it has failed), whichever process has done the work. */
+enum ph_turn ph_conn_after_proxy(struct ph_conn *conn, const struct ph_proxy_header *header);
+enum ph_turn ph_conn_after_handshake(struct ph_conn *conn, int version);
+/* Gives the service a request of the front process. */
+enum ph_turn ph_conn_run_request(struct ph_conn *conn, const void *request);
 /* Logs a connection that is not served, and why. */
 void ph_conn_log_refused(struct ph_conn *conn, const char *why);
 
@@ -279,14 +296,13 @@ enum ph_io ph_io_handshake(struct ph_conn *conn);
 enum ph_io ph_io_read(struct ph_conn *conn);
 /* Writes what was left and the worker's output. AGAIN: the rest is left with the connection. */
 enum ph_io ph_io_flush(struct ph_conn *conn);
+void ph_io_log_tls_failure(struct ph_conn *conn, struct ph_bytes reason);
 int ph_io_start_tls(struct ph_conn *conn);
 void ph_io_stop_tls(struct ph_conn *conn);
 
 /* conn_certificate.c */
-/* Applies the listener's rule for client certificates to the new SSL object. False: out of memory. */
-bool ph_conn_ask_for_certificate(struct ph_conn *conn);
-/* The callback for SSL_CTX_set_cert_verify_callback. */
-int ph_conn_verify_certificate(X509_STORE_CTX *context, void *unused);
+/* Returns the listener's rule for client certificates, with a refusal going to the log. */
+struct ph_client_check ph_conn_client_check(struct ph_conn *conn);
 /* Logs the client's certificate, if it has one. Call it after the handshake, which proves that the client has the key. */
 void ph_conn_log_certificate(struct ph_conn *conn);
 

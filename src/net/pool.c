@@ -120,7 +120,8 @@ static void apply_defaults(struct ph_pool_options *options)
         options->connections_max = DEFAULT_CONNECTIONS;
     }
     if (options->clients_max == 0) {
-        options->clients_max = ph_clients_default_max(options->connections_max);
+        options->clients_max =
+            ph_clients_default_max(options->connections_max * (options->has_front ? 2 : 1));
     }
     if (options->tls_handshake_ms == 0) {
         options->tls_handshake_ms = DEFAULT_HANDSHAKE_MS;

@@ -22,6 +22,7 @@
 struct ph_pool;
 struct ph_listener;
 struct ph_client_ca;
+struct ph_front;
 
 struct ph_pool_options {
     unsigned workers;     /* runnable at a time; 0: twice the processors */
@@ -31,6 +32,7 @@ struct ph_pool_options {
     unsigned unauthenticated_per_address_max; /* the same, for those that have not logged in */
     unsigned connections_per_user_max;        /* 0: no limit */
     unsigned clients_max; /* outgoing connections (net/client.h); 0: derived from the descriptor limit */
+    bool has_front;       /* an incoming connection then takes two descriptors */
     unsigned tls_handshake_ms;
     unsigned stop_grace_ms; /* how long sessions may take to finish what they are at when the pool stops */
     const struct ph_network *proxy_networks; /* who may send a PROXY header; borrowed */
@@ -48,6 +50,7 @@ struct ph_listener_options {
     unsigned unix_mode;             /* permissions of a unix socket; 0: 0660 */
     struct ph_client_ca *client_ca; /* borrowed; NULL: clients are not asked for a certificate */
     bool has_sasl_external;         /* a client certificate may log its owner in */
+    struct ph_front *front;         /* borrowed; NULL: this process reads from the clients */
     const struct ph_service *service;
     void *context; /* ph_conn_context() */
 };

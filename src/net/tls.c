@@ -17,7 +17,7 @@
 
 #include "base/mem.h"
 #include "base/path_error.h"
-#include "net/net-private.h"
+#include "net/client_check.h"
 #include "net/x509_file.h"
 
 struct ph_tls_context {
@@ -140,7 +140,7 @@ static int context_new(struct ph_tls_context *tls, const struct ph_tls_certifica
     SSL_CTX_set_num_tickets(context, 1);
     SSL_CTX_set_tlsext_servername_callback(context, choose_certificate);
     SSL_CTX_set_tlsext_servername_arg(context, tls);
-    SSL_CTX_set_cert_verify_callback(context, ph_conn_verify_certificate, NULL);
+    SSL_CTX_set_cert_verify_callback(context, ph_client_check_verify, NULL);
     return ph_tls_use_certificate(context, files, err);
 }
 
@@ -262,4 +262,53 @@ void ph_tls_session_forget_exchange(SSL *ssl)
 SSL *ph_tls_session_new(struct ph_tls_context *tls)
 {
     return SSL_new(tls->contexts[0]);
+}
+
+const char *ph_tls_failure(const char *otherwise)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+    ERR_clear_error();
+    return reason == NULL ? otherwise : reason;
+}
+
+const char *ph_tls_accept(struct ph_tls_context *tls, int fd, struct ph_client_check *check, SSL **out_ssl)
+{
+    if (tls == NULL) {
+        return "no certificate is configured";
+    }
+    ERR_clear_error();
+    *out_ssl = ph_tls_session_new(tls);
+    if (*out_ssl == NULL || SSL_set_fd(*out_ssl, fd) != 1 || !ph_client_check_attach(*out_ssl, check)) {
+        return ph_tls_failure("out of memory");
+    }
+    SSL_set_accept_state(*out_ssl);
+    return NULL;
+}
+
+unsigned ph_tls_context_count(const struct ph_tls_context *tls)
+{
+    return tls->count;
+}
+
+bool ph_tls_context_is_only_tls13(const struct ph_tls_context *tls)
+{
+    return SSL_CTX_get_min_proto_version(tls->contexts[0]) == TLS1_3_VERSION;
+}
+
+void ph_tls_context_export(const struct ph_tls_context *tls, unsigned index, struct ph_buf *out)
+{
+    SSL_CTX *context = tls->contexts[index];
+    STACK_OF(X509) *chain = NULL;
+    BIO *text = BIO_new(BIO_s_secmem());
+    bool is_written =
+        text != NULL && SSL_CTX_get0_chain_certs(context, &chain) == 1 &&
+        PEM_write_bio_PrivateKey(text, SSL_CTX_get0_privatekey(context), NULL, NULL, 0, NULL, NULL) == 1 &&
+        PEM_write_bio_X509(text, SSL_CTX_get0_certificate(context)) == 1;
+    for (int i = 0; is_written && i < sk_X509_num(chain); i++) {
+        is_written = PEM_write_bio_X509(text, sk_X509_value(chain, i)) == 1;
+    }
+    char *bytes = NULL;
+    const long len = is_written ? BIO_get_mem_data(text, &bytes) : 0;
+    ph_buf_append(out, bytes, (size_t)len);
+    BIO_free(text);
 }

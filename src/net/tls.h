@@ -13,8 +13,10 @@
 
 #include <openssl/types.h>
 
+#include "base/buf.h"
 #include "base/error.h"
 
+struct ph_client_check;
 struct ph_tls_context;
 
 struct ph_tls_certificate {
@@ -49,6 +51,16 @@ int64_t ph_tls_context_overdue(const struct ph_tls_context *tls, int64_t now_s,
                                char out_name[PH_TLS_NAME_MAX]);
 /* Reports whether CERTIFICATE is in the last sixth of its lifetime, and in its last 14 days. ACME clients renew at a third or earlier. */
 bool ph_certificate_is_overdue(const X509 *certificate, int64_t now_s);
+
+unsigned ph_tls_context_count(const struct ph_tls_context *tls);
+bool ph_tls_context_is_only_tls13(const struct ph_tls_context *tls);
+/* Appends a certificate's key and chain as one text in PEM, or nothing if that fails. */
+void ph_tls_context_export(const struct ph_tls_context *tls, unsigned index, struct ph_buf *out);
+
+/* Makes the session for an accepted socket. Returns NULL, or why it cannot. TLS may be NULL. The caller frees *OUT_SSL in any case. */
+const char *ph_tls_accept(struct ph_tls_context *tls, int fd, struct ph_client_check *check, SSL **out_ssl);
+/* Returns the reason of this thread's last OpenSSL error, or OTHERWISE, and clears the errors. */
+const char *ph_tls_failure(const char *otherwise);
 
 /* A server-side SSL with nothing attached; NULL when out of memory. The caller frees it. */
 SSL *ph_tls_session_new(struct ph_tls_context *tls);

@@ -12,8 +12,9 @@
 
 #include "base/mem.h"
 #include "net/compress.h"
+#include "net/front/link.h"
 #include "net/net-private.h"
-#include "net/proxy.h"
+#include "net/proxy_socket.h"
 
 void ph_conn_log_refused(struct ph_conn *conn, const char *why)
 {
@@ -30,7 +31,7 @@ enum ph_turn ph_conn_close_for(struct ph_conn *conn, enum ph_close_reason reason
     return PH_TURN_GO_ON;
 }
 
-static enum ph_turn broken(struct ph_conn *conn, enum ph_close_reason reason)
+enum ph_turn ph_conn_break(struct ph_conn *conn, enum ph_close_reason reason)
 {
     if (conn->close_reason == PH_CLOSE_PEER) {
         conn->close_reason = (uint8_t)reason;
@@ -38,7 +39,7 @@ static enum ph_turn broken(struct ph_conn *conn, enum ph_close_reason reason)
     return PH_TURN_FINISH;
 }
 
-static enum ph_turn go_to(struct ph_conn *conn, enum ph_conn_next next)
+enum ph_turn ph_conn_go_to(struct ph_conn *conn, enum ph_conn_next next)
 {
     conn->next_action = (uint8_t)next;
     conn->phase_end_ms = 0;
@@ -62,7 +63,7 @@ enum ph_turn ph_conn_flush(struct ph_conn *conn)
         ph_client_drop_output(conn); /* the peer may have sent its reason before it closed */
         return PH_TURN_GO_ON;
     }
-    return broken(conn, PH_CLOSE_PEER);
+    return ph_conn_break(conn, PH_CLOSE_PEER);
 }
 
 /* ---- Before the service ---- */
@@ -70,16 +71,16 @@ enum ph_turn ph_conn_flush(struct ph_conn *conn)
 static enum ph_turn refuse(struct ph_conn *conn, const char *why)
 {
     ph_conn_log_refused(conn, why);
-    return broken(conn, PH_CLOSE_REFUSED);
+    return ph_conn_break(conn, PH_CLOSE_REFUSED);
 }
 
 static enum ph_turn turn_connect(struct ph_conn *conn)
 {
     const bool is_implicit = conn->listener->options.tls == PH_LISTENER_TLS_IMPLICIT;
     switch (ph_client_finish_connect(conn)) {
-    case PH_IO_OK: return go_to(conn, is_implicit ? PH_NEXT_START_TLS : PH_NEXT_OPEN);
+    case PH_IO_OK: return ph_conn_go_to(conn, is_implicit ? PH_NEXT_START_TLS : PH_NEXT_OPEN);
     case PH_IO_AGAIN: return PH_TURN_WAIT_OUTPUT;
-    default: return broken(conn, PH_CLOSE_PEER);
+    default: return ph_conn_break(conn, PH_CLOSE_PEER);
     }
 }
 
@@ -91,31 +92,28 @@ static enum ph_turn turn_proxy(struct ph_conn *conn)
         !ph_networks_have(pool->options.proxy_networks, pool->options.proxy_network_count, &conn->peer)) {
         return refuse(conn, "this address is not a trusted proxy, and the listener has proxy_protocol set");
     }
-    /* Looked at first and taken only as far as the header goes: what follows may be a TLS record. */
-    size_t had = worker->in_len;
-    ssize_t got = recv(conn->pollable.fd, worker->in + had, PH_PROXY_HEADER_MAX, MSG_PEEK | MSG_DONTWAIT);
-    if (got <= 0) {
-        bool is_dry = got < 0 && (errno == EAGAIN || errno == EINTR);
-        return is_dry ? PH_TURN_WAIT_INPUT : broken(conn, PH_CLOSE_PEER);
+    if (ph_link_is_framed(conn)) {
+        return ph_link_turn_proxy(conn);
     }
     struct ph_proxy_header header;
-    int len = ph_proxy_parse(ph_bytes_of(worker->in, had + (size_t)got), &header);
-    if (len < 0) {
+    switch (ph_proxy_receive(conn->pollable.fd, worker->in, &worker->in_len, &header)) {
+    case PH_PROXY_INCOMPLETE: return PH_TURN_WAIT_INPUT;
+    case PH_PROXY_COMPLETE: return ph_conn_after_proxy(conn, &header);
+    case PH_PROXY_INVALID: return ph_conn_after_proxy(conn, NULL);
+    default: return ph_conn_break(conn, PH_CLOSE_PEER);
+    }
+}
+
+enum ph_turn ph_conn_after_proxy(struct ph_conn *conn, const struct ph_proxy_header *header)
+{
+    struct ph_pool *pool = conn->listener->pool;
+    if (header == NULL) {
         return refuse(conn, "no valid PROXY header");
     }
-    size_t take = len == 0 ? (size_t)got : (size_t)len - had;
-    if (recv(conn->pollable.fd, worker->in + had, take, MSG_DONTWAIT) != (ssize_t)take) {
-        return broken(conn, PH_CLOSE_PEER);
-    }
-    worker->in_len = had + take;
-    if (len == 0) {
-        return PH_TURN_WAIT_INPUT;
-    }
-    worker->in_len = worker->in_at = 0;
-    if (!header.is_local) {
+    if (!header->is_local) {
         pthread_mutex_lock(&pool->list_lock); /* others may read it there */
-        conn->peer = header.source;
-        conn->local = header.destination;
+        conn->peer = header->source;
+        conn->local = header->destination;
         pthread_mutex_unlock(&pool->list_lock);
     }
     bool is_implicit = conn->listener->options.tls == PH_LISTENER_TLS_IMPLICIT;
@@ -124,22 +122,25 @@ static enum ph_turn turn_proxy(struct ph_conn *conn)
         ph_conn_log_refused(conn, trouble);
         ph_conn_ask_close(conn, PH_CLOSE_REFUSED);
     }
-    return go_to(conn, is_implicit ? PH_NEXT_START_TLS : PH_NEXT_OPEN);
+    return ph_conn_go_to(conn, is_implicit ? PH_NEXT_START_TLS : PH_NEXT_OPEN);
 }
 
 static enum ph_turn turn_start_tls(struct ph_conn *conn)
 {
     /* Everything received in clear is dropped here, whatever it was (RFC 3207 section 4.2, RFC 2595 section 4). */
     conn->worker->in_at = conn->worker->in_len = 0;
+    if (ph_link_is_framed(conn)) {
+        conn->front->is_paused = true;
+        return ph_conn_go_to(conn, PH_NEXT_HANDSHAKE);
+    }
     enum ph_turn turn = ph_conn_flush(conn);
     if (turn != PH_TURN_GO_ON) {
         return turn;
     }
     if (ph_io_start_tls(conn) != PH_OK) {
-        ph_conn_count(conn, PH_COUNT_TLS + PH_TLS_FAILED, 1);
-        return broken(conn, PH_CLOSE_TLS);
+        return ph_conn_after_handshake(conn, 0);
     }
-    (void)go_to(conn, PH_NEXT_HANDSHAKE);
+    (void)ph_conn_go_to(conn, PH_NEXT_HANDSHAKE);
     /* The client speaks first. */
     return conn->worker->is_dry && !ph_conn_is_outgoing(conn) ? PH_TURN_WAIT_INPUT : PH_TURN_GO_ON;
 }
@@ -155,20 +156,29 @@ enum ph_tls_outcome ph_tls_outcome_of(int version)
 
 static enum ph_turn turn_handshake(struct ph_conn *conn)
 {
-    const struct ph_service *service = conn->listener->options.service;
-    switch (ph_io_handshake(conn)) {
-    case PH_IO_AGAIN: return blocked(conn);
-    case PH_IO_END: ph_conn_count(conn, PH_COUNT_TLS + PH_TLS_FAILED, 1); return broken(conn, PH_CLOSE_TLS);
-    default: break;
+    if (ph_link_is_framed(conn)) {
+        return ph_link_turn_handshake(conn);
     }
-    ph_conn_count(conn, PH_COUNT_TLS + (unsigned)ph_tls_outcome_of(SSL_version(conn->ssl)), 1);
+    const enum ph_io io = ph_io_handshake(conn);
+    return io == PH_IO_AGAIN ? blocked(conn)
+                             : ph_conn_after_handshake(conn, io == PH_IO_END ? 0 : SSL_version(conn->ssl));
+}
+
+enum ph_turn ph_conn_after_handshake(struct ph_conn *conn, int version)
+{
+    const struct ph_service *service = conn->listener->options.service;
+    if (version == 0) {
+        ph_conn_count(conn, PH_COUNT_TLS + PH_TLS_FAILED, 1);
+        return ph_conn_break(conn, PH_CLOSE_TLS);
+    }
+    ph_conn_count(conn, PH_COUNT_TLS + (unsigned)ph_tls_outcome_of(version), 1);
     if (!conn->is_open) {
-        return go_to(conn, PH_NEXT_OPEN);
+        return ph_conn_go_to(conn, PH_NEXT_OPEN);
     }
     if (service->tls_started != NULL) {
         service->tls_started(conn);
     }
-    return go_to(conn, PH_NEXT_INPUT);
+    return ph_conn_go_to(conn, PH_NEXT_INPUT);
 }
 
 static enum ph_turn turn_start_compress(struct ph_conn *conn)
@@ -178,7 +188,7 @@ static enum ph_turn turn_start_compress(struct ph_conn *conn)
         return turn;
     }
     ph_compress_start(conn);
-    return go_to(conn, PH_NEXT_INPUT);
+    return ph_conn_go_to(conn, PH_NEXT_INPUT);
 }
 
 /* ---- The service ---- */
@@ -190,7 +200,7 @@ static enum ph_turn overflowed(struct ph_conn *conn, enum ph_step step)
     ph_log_end(&line);
     ph_buf_clear(&conn->worker->out);
     if (step != PH_STEP_PARK) {
-        return broken(conn, PH_CLOSE_SERVICE);
+        return ph_conn_break(conn, PH_CLOSE_SERVICE);
     }
     /* Somebody holds the connection: its end has to wait for the resume. */
     shutdown(conn->pollable.fd, SHUT_RDWR);
@@ -206,14 +216,14 @@ static enum ph_turn after_step(struct ph_conn *conn, enum ph_step step)
     }
     switch (step) {
     case PH_STEP_READ:
-    case PH_STEP_AGAIN: return go_to(conn, PH_NEXT_INPUT);
-    case PH_STEP_MORE: return go_to(conn, PH_NEXT_PRODUCE);
-    case PH_STEP_PARK: (void)go_to(conn, PH_NEXT_RESUME); return PH_TURN_PARK;
-    case PH_STEP_TLS: return go_to(conn, PH_NEXT_START_TLS);
-    case PH_STEP_COMPRESS: return go_to(conn, PH_NEXT_START_COMPRESS);
+    case PH_STEP_AGAIN: return ph_conn_go_to(conn, PH_NEXT_INPUT);
+    case PH_STEP_MORE: return ph_conn_go_to(conn, PH_NEXT_PRODUCE);
+    case PH_STEP_PARK: (void)ph_conn_go_to(conn, PH_NEXT_RESUME); return PH_TURN_PARK;
+    case PH_STEP_TLS: return ph_conn_go_to(conn, PH_NEXT_START_TLS);
+    case PH_STEP_COMPRESS: return ph_conn_go_to(conn, PH_NEXT_START_COMPRESS);
     case PH_STEP_CLOSE: return ph_conn_close_for(conn, PH_CLOSE_SERVICE);
     }
-    return broken(conn, PH_CLOSE_SERVICE);
+    return ph_conn_break(conn, PH_CLOSE_SERVICE);
 }
 
 static enum ph_turn turn_open(struct ph_conn *conn)
@@ -247,13 +257,22 @@ static enum ph_turn call_input(struct ph_conn *conn)
     worker->in_at += consumed;
     conn->needs_input = step == PH_STEP_READ || (step == PH_STEP_AGAIN && consumed == 0);
     if (conn->needs_input && input.len - consumed > PH_CONN_INPUT_MAX) {
-        return broken(conn, PH_CLOSE_SERVICE);
+        return ph_conn_break(conn, PH_CLOSE_SERVICE);
     }
     return after_step(conn, step);
 }
 
+enum ph_turn ph_conn_run_request(struct ph_conn *conn, const void *request)
+{
+    find_span(conn);
+    return after_step(conn, conn->listener->options.service->request(conn, request));
+}
+
 static enum ph_turn turn_input(struct ph_conn *conn)
 {
+    if (ph_link_is_framed(conn)) {
+        return ph_link_turn_input(conn);
+    }
     if (conn->expects_wakes && ph_wake_take(conn)) {
         conn->was_woken = true;
         return after_step(conn, conn->listener->options.service->woken(conn));
@@ -282,6 +301,9 @@ static enum ph_turn turn_resume(struct ph_conn *conn)
 static enum ph_turn turn_close(struct ph_conn *conn)
 {
     enum ph_turn turn = ph_conn_flush(conn);
+    if (turn == PH_TURN_GO_ON && ph_link_is_active(conn)) {
+        turn = ph_link_turn_close(conn);
+    }
     if (turn != PH_TURN_GO_ON) {
         return turn;
     }
@@ -294,11 +316,12 @@ static enum ph_turn turn_close(struct ph_conn *conn)
     }
     uint8_t octet;
     if (recv(conn->pollable.fd, &octet, 1, MSG_PEEK | MSG_DONTWAIT) <= 0 &&
-        conn->worker->in_at == conn->worker->in_len) {
+        conn->worker->in_at == conn->worker->in_len &&
+        (conn->front == NULL || !conn->front->has_unread_input)) {
         return PH_TURN_FINISH;
     }
     shutdown(conn->pollable.fd, SHUT_WR);
-    return go_to(conn, PH_NEXT_DRAIN);
+    return ph_conn_go_to(conn, PH_NEXT_DRAIN);
 }
 
 static enum ph_turn turn_drain(struct ph_conn *conn)
@@ -327,6 +350,7 @@ static enum ph_turn take_turn(struct ph_conn *conn)
     case PH_NEXT_INPUT: return turn_input(conn);
     case PH_NEXT_PRODUCE: return after_step(conn, conn->listener->options.service->produce(conn));
     case PH_NEXT_RESUME: return turn_resume(conn);
+    case PH_NEXT_TAKE_BACK: return ph_link_turn_take_back(conn);
     case PH_NEXT_CLOSE: return turn_close(conn);
     case PH_NEXT_DRAIN: return turn_drain(conn);
     }

@@ -100,3 +100,50 @@ int ph_x509_file_crls(const char *path, STACK_OF(X509_CRL) * *out_list, struct p
     *out_list = sk_X509_CRL_new_null();
     return read_file(path, &kind, (OPENSSL_STACK *)*out_list, err);
 }
+
+static void pack(const void *object, const ASN1_ITEM *item, struct ph_buf *out)
+{
+    unsigned char *der = NULL;
+    const int len = ASN1_item_i2d(object, &der, item);
+    ph_buf_append(out, der, len < 0 ? 0 : (size_t)len);
+    OPENSSL_free(der);
+}
+
+void ph_x509_pack_certificate(const X509 *certificate, struct ph_buf *out)
+{
+    pack(certificate, ASN1_ITEM_rptr(X509), out);
+}
+
+void ph_x509_pack_crl(const X509_CRL *crl, struct ph_buf *out)
+{
+    pack(crl, ASN1_ITEM_rptr(X509_CRL), out);
+}
+
+static OPENSSL_STACK *unpack(struct ph_bytes der, const ASN1_ITEM *item)
+{
+    OPENSSL_STACK *list = OPENSSL_sk_new_null();
+    while (list != NULL && der.len > 0) {
+        const unsigned char *at = der.ptr;
+        ASN1_VALUE *object = ASN1_item_d2i(NULL, &at, (long)der.len, item);
+        if (object == NULL || OPENSSL_sk_push(list, object) <= 0) {
+            do {
+                ASN1_item_free(object, item);
+            } while ((object = OPENSSL_sk_pop(list)) != NULL);
+            OPENSSL_sk_free(list);
+            ERR_clear_error();
+            return NULL;
+        }
+        der = ph_bytes_from(der, (size_t)(at - der.ptr));
+    }
+    return list;
+}
+
+STACK_OF(X509) * ph_x509_unpack_certificates(struct ph_bytes der)
+{
+    return (STACK_OF(X509) *)unpack(der, ASN1_ITEM_rptr(X509));
+}
+
+STACK_OF(X509_CRL) * ph_x509_unpack_crls(struct ph_bytes der)
+{
+    return (STACK_OF(X509_CRL) *)unpack(der, ASN1_ITEM_rptr(X509_CRL));
+}

@@ -51,6 +51,11 @@ unsigned ph_pop3_row_number(const struct ph_pop3_row *row)
     return (unsigned)(row - rows) + 1;
 }
 
+const struct ph_pop3_row *ph_pop3_row_at(unsigned number)
+{
+    return number >= 1 && number <= ROW_COUNT ? &rows[number - 1] : NULL;
+}
+
 const char *ph_pop3_row_name(unsigned number)
 {
     return number <= ROW_COUNT ? rows[number - 1].name : NULL;

@@ -8,6 +8,7 @@ sources = files(
   'dots.c',
   'login_delay.c',
   'replies.c',
+  'request.c',
   'retrieve.c',
   'session.c',
   'transaction.c',

@@ -32,5 +32,6 @@ struct ph_pop3_context {
 };
 
 extern const struct ph_service ph_pop3_service;
+extern const struct ph_reader ph_pop3_reader;
 
 #endif

@@ -11,6 +11,7 @@
 #include "pop3/session.h"
 
 #include "net/conn_certificate.h"
+#include "pop3/request.h"
 
 enum {
     LOGIN_TIMEOUT_MS = 60 * 1000,
@@ -66,12 +67,11 @@ static enum ph_step after(struct ph_conn *conn, struct ph_pop3_session *session,
     return step;
 }
 
-static enum ph_step run_command(struct ph_conn *conn, struct ph_pop3_session *session, struct ph_bytes line,
-                                uint64_t now_us)
+static enum ph_step run_command(struct ph_conn *conn, struct ph_pop3_session *session,
+                                const struct ph_pop3_request *request, uint64_t now_us)
 {
-    struct ph_pop3_command command;
-    ph_pop3_command_parse(line, &command);
-    const struct ph_pop3_row *row = ph_pop3_row_find(command.keyword);
+    const struct ph_pop3_command *command = &request->command;
+    const struct ph_pop3_row *row = ph_pop3_row_at(request->row);
     if (row == NULL) {
         ph_conn_count_command(conn, 0, true, 0);
         return ph_pop3_refuse(conn, "-ERR Unknown command");
@@ -87,10 +87,10 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_pop3_session *se
         return ph_pop3_refuse(conn, session->state == PH_POP3_AUTHORIZATION ? "-ERR Log in first"
                                                                             : "-ERR Already logged in");
     }
-    if (command.word_count < row->words_min || command.word_count > row->words_max) {
+    if (command->word_count < row->words_min || command->word_count > row->words_max) {
         return ph_pop3_refuse(conn, row->usage);
     }
-    return row->run(conn, session, &command);
+    return row->run(conn, session, command);
 }
 
 /* Octet by octet, or by one harmless command after the other, a client holds off the connection's timeout. */
@@ -115,20 +115,16 @@ static enum ph_step wait_for_line(struct ph_conn *conn, struct ph_pop3_session *
     return PH_STEP_READ;
 }
 
-static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
+static enum ph_step service_request(struct ph_conn *conn, const void *parsed)
 {
     struct ph_pop3_session *session = ph_conn_session(conn);
-    /* Clients send tokens as initial responses, although RFC 5034 allows only short ones. */
-    const bool is_sasl = session->is_sasl_open || ph_bytes_istarts(input, PH_BYTES("AUTH OAUTHBEARER ")) ||
-                         ph_bytes_istarts(input, PH_BYTES("AUTH XOAUTH2 "));
-    size_t max = is_sasl ? PH_POP3_SASL_LINE_MAX : PH_POP3_COMMAND_MAX;
-    struct ph_bytes line;
+    const struct ph_pop3_request *request = parsed;
     uint64_t now_us = ph_mono_us(ph_conn_clock(conn));
     if (is_too_slow(conn, session, now_us)) {
         session->end = "timeout";
         return PH_STEP_CLOSE;
     }
-    switch (ph_pop3_line_take(input, max, &line, out_consumed)) {
+    switch (request->line) {
     case PH_POP3_LINE_NEEDS_MORE: return wait_for_line(conn, session);
     case PH_POP3_LINE_TOO_LONG:
         return ph_pop3_hang_up(conn, "-ERR Line too long, closing the connection", "line too long");
@@ -137,9 +133,22 @@ static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, s
     case PH_POP3_LINE_READY: break;
     }
     session->line_us = 0;
-    enum ph_step step = session->is_sasl_open ? ph_pop3_auth_line(conn, session, line)
-                                              : run_command(conn, session, line, now_us);
+    enum ph_step step = session->is_sasl_open ? ph_pop3_auth_line(conn, session, request->command.text)
+                                              : run_command(conn, session, request, now_us);
     return after(conn, session, step);
+}
+
+static unsigned service_read_mode(struct ph_conn *conn)
+{
+    const struct ph_pop3_session *session = ph_conn_session(conn);
+    return session->is_sasl_open;
+}
+
+static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
+{
+    struct ph_pop3_request request = {0};
+    (void)ph_pop3_read(NULL, service_read_mode(conn), input, NULL, &request, out_consumed);
+    return service_request(conn, &request);
 }
 
 void ph_pop3_resume(void *conn)
@@ -224,5 +233,8 @@ const struct ph_service ph_pop3_service = {
     .tls_started = service_tls_started,
     .goodbye = service_goodbye,
     .is_engaged = service_is_engaged,
+    .reader = &ph_pop3_reader,
+    .read_mode = service_read_mode,
+    .request = service_request,
     .closed = service_closed,
 };

@@ -101,6 +101,8 @@ struct ph_pop3_row {
 const struct ph_pop3_row *ph_pop3_row_find(struct ph_bytes keyword);
 /* For metrics: rows are numbered from 1. */
 unsigned ph_pop3_row_number(const struct ph_pop3_row *row);
+/* NULL: no such number. */
+const struct ph_pop3_row *ph_pop3_row_at(unsigned number);
 ph_metrics_command_name ph_pop3_row_name;
 
 /* authorization.c */

@@ -61,6 +61,11 @@ unsigned ph_smtp_row_number(const struct ph_smtp_row *row)
     return (unsigned)(row - rows) + 1;
 }
 
+const struct ph_smtp_row *ph_smtp_row_at(unsigned number)
+{
+    return number >= 1 && number <= ROW_COUNT ? &rows[number - 1] : NULL;
+}
+
 const char *ph_smtp_row_name(unsigned number)
 {
     return number <= ROW_COUNT ? rows[number - 1].name : NULL;

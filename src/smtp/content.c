@@ -92,9 +92,10 @@ static enum ph_step answer_data(struct ph_conn *conn, struct ph_smtp_session *se
     return ph_smtp_respond(conn, PH_SMTP_REPLY_SEND_DATA);
 }
 
-enum ph_step ph_smtp_data(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_data(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
-    (void)argument;
+    (void)request;
     return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_DATA, answer_data);
 }
 
@@ -165,11 +166,14 @@ static enum ph_smtp_reply why_no_chunk(const struct ph_smtp_session *session)
     return PH_SMTP_NO_REPLY;
 }
 
-enum ph_step ph_smtp_bdat(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_bdat(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
-    if (ph_smtp_parse_chunk(argument, &session->chunk_left, &session->is_last_chunk) != PH_OK) {
+    if (request->fault != PH_SMTP_FAULT_NONE) {
         return ph_smtp_hang_up(conn, PH_SMTP_REPLY_BAD_CHUNK_SIZE, "bad chunk size");
     }
+    session->chunk_left = request->size;
+    session->is_last_chunk = request->is_last_chunk;
     session->chunk_refusal =
         ph_conn_must_start_tls(conn) ? PH_SMTP_REPLY_STARTTLS_FIRST : why_no_chunk(session);
     if (session->chunk_refusal == PH_SMTP_NO_REPLY) {

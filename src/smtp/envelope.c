@@ -6,10 +6,9 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "delivery/outgoing/sending.h"
 #include "smtp/local.h"
-#include "smtp/parameters.h"
-#include "smtp/path.h"
 #include "smtp/session.h"
 
 void ph_smtp_end_transaction(struct ph_smtp_session *session)
@@ -25,9 +24,10 @@ void ph_smtp_end_transaction(struct ph_smtp_session *session)
     }
 }
 
-static enum ph_smtp_reply reply_to_bad_parameter(int rc)
+static enum ph_smtp_reply reply_to_bad_parameter(enum ph_smtp_fault fault)
 {
-    return rc == PH_ENOTFOUND ? PH_SMTP_REPLY_UNKNOWN_PARAMETER : PH_SMTP_REPLY_BAD_PARAMETER;
+    return fault == PH_SMTP_FAULT_UNKNOWN_PARAMETER ? PH_SMTP_REPLY_UNKNOWN_PARAMETER
+                                                    : PH_SMTP_REPLY_BAD_PARAMETER;
 }
 
 enum ph_entry ph_smtp_entry_of(struct ph_conn *conn, const struct ph_smtp_session *session)
@@ -83,51 +83,48 @@ static enum ph_step answer_mail(struct ph_conn *conn, struct ph_smtp_session *se
     return step;
 }
 
-enum ph_step ph_smtp_mail(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_mail(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
     const struct ph_smtp_context *context = ph_smtp_context_of(conn);
-    const struct ph_bytes whole = argument;
-    struct ph_smtp_path path;
-    struct ph_smtp_mail_parameters parameters;
+    const struct ph_bytes address = request->address;
     struct ph_error err = {0};
     if (session->protocol == PH_SMTP_SUBMISSION && session->user == NULL) {
-        return ph_smtp_refuse_mail(conn, session, whole, PH_SMTP_REPLY_LOGIN_REQUIRED);
+        return ph_smtp_refuse_mail(conn, session, address, PH_SMTP_REPLY_LOGIN_REQUIRED);
     }
-    if (!ph_smtp_take_keyword(&argument, PH_BYTES("FROM:"))) {
+    if (request->fault == PH_SMTP_FAULT_SYNTAX) {
         const enum ph_step step = ph_smtp_refuse_syntax(conn);
-        ph_smtp_record_mail(conn, session, whole, "Syntax error in MAIL");
+        ph_smtp_record_mail(conn, session, address, "Syntax error in MAIL");
         return step;
     }
-    if (ph_smtp_parse_reverse_path(&argument, &path) != PH_OK) {
-        return ph_smtp_refuse_mail(conn, session, whole, PH_SMTP_REPLY_BAD_SENDER);
+    if (request->fault == PH_SMTP_FAULT_PATH) {
+        return ph_smtp_refuse_mail(conn, session, address, PH_SMTP_REPLY_BAD_SENDER);
     }
-    int rc = ph_smtp_parse_mail_parameters(argument, session->protocol == PH_SMTP_SUBMISSION, &parameters);
-    if (rc != PH_OK) {
-        return ph_smtp_refuse_mail(conn, session, whole, reply_to_bad_parameter(rc));
+    if (request->fault != PH_SMTP_FAULT_NONE) {
+        return ph_smtp_refuse_mail(conn, session, address, reply_to_bad_parameter(request->fault));
     }
-    if (path.is_utf8 && !parameters.is_utf8) {
-        return ph_smtp_refuse_mail(conn, session, whole, PH_SMTP_REPLY_UTF8_SENDER);
+    if (!ph_utf8_is_ascii(address) && !request->is_utf8) {
+        return ph_smtp_refuse_mail(conn, session, address, PH_SMTP_REPLY_UTF8_SENDER);
     }
-    if (parameters.size > context->message_max_bytes) {
+    if (request->size > context->message_max_bytes) {
         const enum ph_step step = ph_smtp_refuse(conn, PH_SMTP_REPLY_TOO_LARGE);
         ph_smtp_record_mail(
-            conn, session, whole,
+            conn, session, address,
             ph_arena_printf(
                 ph_conn_arena(conn), "The message is too large: SIZE=%llu, and limits.message_bytes is %llu",
-                (unsigned long long)parameters.size, (unsigned long long)context->message_max_bytes));
+                (unsigned long long)request->size, (unsigned long long)context->message_max_bytes));
         return step;
     }
-    begin_transaction(conn, session, ph_smtp_path_address(&path), parameters.is_utf8);
+    begin_transaction(conn, session, address, request->is_utf8);
     if (ph_delivery_check_sender(session->transaction->delivery, &err) != PH_OK) {
         ph_smtp_end_transaction(session);
         const enum ph_step step = ph_smtp_fail(conn, PH_SMTP_AT_SENDER, &err);
-        ph_smtp_log_sender(conn, session, ph_smtp_path_address(&path), err.text);
+        ph_smtp_log_sender(conn, session, address, err.text);
         return step;
     }
-    ph_delivery_expect(session->transaction->delivery, parameters.size);
-    ph_delivery_set_dsn(session->transaction->delivery, parameters.ret,
-                        ph_smtp_xtext_decode(parameters.envelope_id, ph_conn_arena(conn)));
-    ph_smtp_filters_set_command(session, PH_BYTES(""), argument);
+    ph_delivery_expect(session->transaction->delivery, request->size);
+    ph_delivery_set_dsn(session->transaction->delivery, request->ret, request->dsn_text);
+    ph_smtp_filters_set_command(session, PH_BYTES(""), request->argument);
     return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_MAIL, answer_mail);
 }
 
@@ -153,49 +150,50 @@ enum ph_smtp_reply ph_smtp_recipient_reply(const struct ph_delivery *delivery, i
     return refusal == PH_REFUSAL_NONE ? ph_smtp_reply_of(PH_SMTP_AT_RECIPIENT, class) : replies[refusal];
 }
 
-enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
     struct ph_smtp_transaction *transaction = session->transaction;
-    const struct ph_bytes whole = argument;
-    struct ph_smtp_path path;
+    const struct ph_bytes address = request->address;
     struct ph_error err = {0};
-    struct ph_smtp_rcpt_parameters parameters;
     unsigned index;
-    if (!ph_smtp_take_keyword(&argument, PH_BYTES("TO:"))) {
+    if (request->fault == PH_SMTP_FAULT_SYNTAX) {
         const enum ph_step step = ph_smtp_refuse_syntax(conn);
-        ph_smtp_record_rcpt(conn, session, whole, "Syntax error in RCPT");
+        ph_smtp_record_rcpt(conn, session, address, "Syntax error in RCPT");
         return step;
     }
-    if (ph_smtp_parse_forward_path(&argument, &path) != PH_OK) {
-        return ph_smtp_refuse_rcpt(conn, session, whole, PH_SMTP_REPLY_BAD_RECIPIENT);
+    if (request->fault == PH_SMTP_FAULT_PATH || address.len == 0) {
+        return ph_smtp_refuse_rcpt(conn, session, address, PH_SMTP_REPLY_BAD_RECIPIENT);
     }
-    int rc = ph_smtp_parse_rcpt_parameters(argument, transaction->is_utf8, &parameters);
-    if (rc != PH_OK) {
-        return ph_smtp_refuse_rcpt(conn, session, whole, reply_to_bad_parameter(rc));
+    if (request->is_utf8 && !transaction->is_utf8) {
+        return ph_smtp_refuse_rcpt(conn, session, address, PH_SMTP_REPLY_BAD_PARAMETER);
     }
-    if (path.is_utf8 && !transaction->is_utf8) {
-        return ph_smtp_refuse_rcpt(conn, session, whole, PH_SMTP_REPLY_UTF8_RECIPIENT);
+    if (request->fault != PH_SMTP_FAULT_NONE) {
+        return ph_smtp_refuse_rcpt(conn, session, address, reply_to_bad_parameter(request->fault));
+    }
+    if (!ph_utf8_is_ascii(address) && !transaction->is_utf8) {
+        return ph_smtp_refuse_rcpt(conn, session, address, PH_SMTP_REPLY_UTF8_RECIPIENT);
     }
     if (ph_delivery_recipient_count(transaction->delivery) >= ph_smtp_context_of(conn)->recipients_max) {
         const bool is_first = !transaction->has_too_many;
         transaction->has_too_many = true;
-        return is_first ? ph_smtp_refuse_rcpt(conn, session, whole, PH_SMTP_REPLY_TOO_MANY_RECIPIENTS)
+        return is_first ? ph_smtp_refuse_rcpt(conn, session, address, PH_SMTP_REPLY_TOO_MANY_RECIPIENTS)
                         : ph_smtp_refuse(conn, PH_SMTP_REPLY_TOO_MANY_RECIPIENTS);
     }
-    rc = ph_delivery_add_recipient(transaction->delivery, ph_smtp_path_address(&path), &index, &err);
+    const int rc = ph_delivery_add_recipient(transaction->delivery, address, &index, &err);
     if (rc != PH_OK && ph_delivery_refusal(transaction->delivery) != PH_REFUSAL_NONE) {
         const enum ph_smtp_reply reply = ph_smtp_recipient_reply(transaction->delivery, rc);
         ph_smtp_log_trouble(conn, &err);
         enum ph_step step =
             session->protocol == PH_SMTP_LMTP ? ph_smtp_respond(conn, reply) : ph_smtp_refuse(conn, reply);
-        ph_smtp_log_recipient(conn, session, ph_smtp_path_address(&path), ph_error_name(err.code));
+        ph_smtp_log_recipient(conn, session, address, ph_error_name(err.code));
         return step;
     }
     if (rc != PH_OK && session->protocol == PH_SMTP_LMTP) {
         /* The client is our own mail server in front: nobody guesses names here. */
         ph_smtp_log_trouble(conn, &err);
         enum ph_step step = ph_smtp_respond(conn, ph_smtp_reply_here(conn, PH_SMTP_AT_RECIPIENT, rc));
-        ph_smtp_log_recipient(conn, session, ph_smtp_path_address(&path), ph_error_name(err.code));
+        ph_smtp_log_recipient(conn, session, address, ph_error_name(err.code));
         return step;
     }
     if (rc == PH_EOVERQUOTA) {
@@ -203,18 +201,18 @@ enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
     }
     if (rc != PH_OK) {
         enum ph_step step = ph_smtp_fail(conn, PH_SMTP_AT_RECIPIENT, &err);
-        ph_smtp_log_recipient(conn, session, ph_smtp_path_address(&path), ph_error_name(err.code));
+        ph_smtp_log_recipient(conn, session, address, ph_error_name(err.code));
         return step;
     }
-    ph_delivery_set_recipient_dsn(transaction->delivery, index, parameters.notify,
-                                  ph_smtp_xtext_decode(parameters.original, ph_conn_arena(conn)));
-    ph_smtp_filters_set_command(session, ph_smtp_path_address(&path), argument);
+    ph_delivery_set_recipient_dsn(transaction->delivery, index, request->notify, request->dsn_text);
+    ph_smtp_filters_set_command(session, address, request->argument);
     return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_RCPT, answer_rcpt);
 }
 
-enum ph_step ph_smtp_rset(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_rset(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
-    (void)argument;
+    (void)request;
     ph_smtp_end_transaction(session);
     return ph_smtp_respond_useless(conn, PH_SMTP_REPLY_OK);
 }

@@ -71,22 +71,25 @@ static enum ph_step answer_hello(struct ph_conn *conn, struct ph_smtp_session *s
     return PH_STEP_AGAIN;
 }
 
-enum ph_step ph_smtp_ehlo(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_ehlo(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
-    ph_smtp_greet(session, argument, true);
+    ph_smtp_greet(session, request->argument, true);
     return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_HELO, answer_hello);
 }
 
-enum ph_step ph_smtp_helo(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_helo(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
-    ph_smtp_greet(session, argument, false);
+    ph_smtp_greet(session, request->argument, false);
     return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_HELO, answer_hello);
 }
 
-enum ph_step ph_smtp_starttls(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_starttls(struct ph_conn *conn, struct ph_smtp_session *session,
+                              const struct ph_smtp_request *request)
 {
     (void)session;
-    (void)argument;
+    (void)request;
     if (ph_conn_is_tls(conn)) {
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_TLS_ACTIVE);
     }
@@ -97,26 +100,29 @@ enum ph_step ph_smtp_starttls(struct ph_conn *conn, struct ph_smtp_session *sess
     return PH_STEP_TLS;
 }
 
-enum ph_step ph_smtp_noop(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_noop(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
     (void)session;
-    (void)argument;
+    (void)request;
     return ph_smtp_respond_useless(conn, PH_SMTP_REPLY_OK);
 }
 
 /* RFC 5321 section 7.3: who asks learns nothing; RCPT says what has to be said. */
-enum ph_step ph_smtp_vrfy(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_vrfy(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
     (void)session;
-    if (argument.len == 0) {
+    if (request->argument.len == 0) {
         return ph_smtp_refuse_syntax(conn);
     }
     return ph_smtp_respond_useless(conn, PH_SMTP_REPLY_VRFY);
 }
 
-enum ph_step ph_smtp_help(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_help(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
-    (void)argument;
+    (void)request;
     struct ph_buf *out = ph_conn_out(conn);
     ph_buf_str(out, "214 2.0.0 Commands:");
     ph_smtp_put_names(out, session->protocol);
@@ -126,9 +132,10 @@ enum ph_step ph_smtp_help(struct ph_conn *conn, struct ph_smtp_session *session,
     return PH_STEP_AGAIN;
 }
 
-enum ph_step ph_smtp_quit(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_quit(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
     (void)session;
-    (void)argument;
+    (void)request;
     return ph_smtp_hang_up(conn, PH_SMTP_REPLY_BYE, "quit");
 }

@@ -58,16 +58,17 @@ static enum ph_step login_resumed(struct ph_conn *conn, struct ph_smtp_session *
     return ph_smtp_fail(conn, PH_SMTP_AT_LOGIN, &err);
 }
 
-enum ph_step ph_smtp_auth(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+enum ph_step ph_smtp_auth(struct ph_conn *conn, struct ph_smtp_session *session,
+                          const struct ph_smtp_request *request)
 {
     const struct ph_smtp_context *context = ph_smtp_context_of(conn);
     bool may_plaintext = ph_smtp_may_plaintext(conn);
-    struct ph_bytes mechanism = ph_bytes_next_word(&argument);
-    struct ph_bytes initial = ph_bytes_next_word(&argument);
+    struct ph_bytes mechanism = request->argument;
+    struct ph_bytes initial = request->content;
     if (session->user != NULL) {
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_LOGGED_IN_ALREADY);
     }
-    if (mechanism.len == 0 || argument.len > 0) {
+    if (request->fault != PH_SMTP_FAULT_NONE) {
         return ph_smtp_refuse_syntax(conn);
     }
     if (ph_auth_needs_tls(context->auth, may_plaintext, mechanism)) {

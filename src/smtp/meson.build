@@ -23,6 +23,7 @@ sources = files(
   'pickup/return.c',
   'refusal.c',
   'reply.c',
+  'request.c',
   'respond.c',
   'sender_auth/filter.c',
   'sender_auth/results_field.c',

@@ -26,12 +26,6 @@ struct ph_bytes ph_smtp_claimed_address(struct ph_bytes text, struct ph_arena *a
     return ph_bytes_of(printable, text.len);
 }
 
-static struct ph_bytes address_in(struct ph_conn *conn, struct ph_bytes argument, struct ph_bytes keyword)
-{
-    (void)ph_smtp_take_keyword(&argument, keyword);
-    return ph_smtp_claimed_address(argument, ph_conn_arena(conn));
-}
-
 static void begin_line(struct ph_conn *conn, const struct ph_smtp_session *session, struct ph_log_line *line,
                        const char *event, struct ph_bytes sender)
 {
@@ -54,21 +48,20 @@ void ph_smtp_log_sender(struct ph_conn *conn, const struct ph_smtp_session *sess
     ph_log_end(&line);
 }
 
-void ph_smtp_record_mail(struct ph_conn *conn, const struct ph_smtp_session *session,
-                         struct ph_bytes argument, const char *reason)
+void ph_smtp_record_mail(struct ph_conn *conn, const struct ph_smtp_session *session, struct ph_bytes address,
+                         const char *reason)
 {
-    const struct ph_bytes sender = address_in(conn, argument, PH_BYTES("FROM:"));
-    struct ph_delivery *delivery = ph_smtp_new_delivery(conn, session, sender);
+    struct ph_delivery *delivery = ph_smtp_new_delivery(conn, session, address);
     ph_delivery_note(delivery, "refused", PH_BYTES(""), reason);
     ph_delivery_free(&delivery);
-    ph_smtp_log_sender(conn, session, sender, reason);
+    ph_smtp_log_sender(conn, session, address, reason);
 }
 
 enum ph_step ph_smtp_refuse_mail(struct ph_conn *conn, const struct ph_smtp_session *session,
-                                 struct ph_bytes argument, enum ph_smtp_reply reply)
+                                 struct ph_bytes address, enum ph_smtp_reply reply)
 {
     const enum ph_step step = ph_smtp_refuse(conn, reply);
-    ph_smtp_record_mail(conn, session, argument, ph_smtp_reply_text(reply));
+    ph_smtp_record_mail(conn, session, address, ph_smtp_reply_text(reply));
     return step;
 }
 
@@ -85,20 +78,19 @@ void ph_smtp_log_recipient(struct ph_conn *conn, const struct ph_smtp_session *s
     ph_log_end(&line);
 }
 
-void ph_smtp_record_rcpt(struct ph_conn *conn, const struct ph_smtp_session *session,
-                         struct ph_bytes argument, const char *reason)
+void ph_smtp_record_rcpt(struct ph_conn *conn, const struct ph_smtp_session *session, struct ph_bytes address,
+                         const char *reason)
 {
-    struct ph_bytes recipient = address_in(conn, argument, PH_BYTES("TO:"));
-    recipient =
-        recipient.len > 0 ? recipient : PH_BYTES("<>"); /* an empty one would stand for all recipients */
+    /* An empty one would stand for all recipients. */
+    const struct ph_bytes recipient = address.len > 0 ? address : PH_BYTES("<>");
     ph_delivery_note(session->transaction->delivery, "refused", recipient, reason);
     ph_smtp_log_recipient(conn, session, recipient, reason);
 }
 
 enum ph_step ph_smtp_refuse_rcpt(struct ph_conn *conn, const struct ph_smtp_session *session,
-                                 struct ph_bytes argument, enum ph_smtp_reply reply)
+                                 struct ph_bytes address, enum ph_smtp_reply reply)
 {
     const enum ph_step step = ph_smtp_refuse(conn, reply);
-    ph_smtp_record_rcpt(conn, session, argument, ph_smtp_reply_text(reply));
+    ph_smtp_record_rcpt(conn, session, address, ph_smtp_reply_text(reply));
     return step;
 }

@@ -146,34 +146,32 @@ static bool is_allowed_before_tls(const struct ph_smtp_row *row)
 }
 
 static enum ph_step refuse_now(struct ph_conn *conn, const struct ph_smtp_session *session,
-                               struct ph_bytes argument, enum ph_smtp_reply reply)
+                               const struct ph_smtp_request *request, enum ph_smtp_reply reply)
 {
-    return session->row->run == ph_smtp_mail ? ph_smtp_refuse_mail(conn, session, argument, reply)
+    return session->row->run == ph_smtp_mail ? ph_smtp_refuse_mail(conn, session, request->address, reply)
                                              : ph_smtp_refuse(conn, reply);
 }
 
-static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes line,
-                                bool is_last_input)
+static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *session,
+                                const struct ph_smtp_request *request)
 {
-    struct ph_bytes verb;
-    struct ph_bytes argument;
-    if (!ph_smtp_line_split(line, &verb, &argument)) {
+    if (request->fault == PH_SMTP_FAULT_NO_VERB) {
         return refuse_unknown(conn, session, PH_SMTP_REPLY_NO_COMMAND);
     }
-    const struct ph_smtp_row *row = ph_smtp_row_find(verb);
+    const struct ph_smtp_row *row = ph_smtp_row_at(request->row);
     if (row == NULL || (row->protocols & session->protocol) == 0) {
-        ph_smtp_filters_set_command(session, PH_BYTES(""), line);
+        ph_smtp_filters_set_command(session, PH_BYTES(""), request->argument);
         return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_UNKNOWN, answer_unknown);
     }
     session->row = row;
     if (row->run == NULL) {
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_NOT_OFFERED);
     }
-    if (row->ends_group && !is_last_input && !ph_smtp_context_of(conn)->may_talk_early) {
+    if (row->ends_group && !request->is_last_input && !ph_smtp_context_of(conn)->may_talk_early) {
         return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TALKS_EARLY, "improper pipelining");
     }
     if (ph_conn_must_start_tls(conn) && !is_allowed_before_tls(row)) {
-        return refuse_now(conn, session, argument, PH_SMTP_REPLY_STARTTLS_FIRST);
+        return refuse_now(conn, session, request, PH_SMTP_REPLY_STARTTLS_FIRST);
     }
     /* As in Postfix, HELO is optional. A client that has used STARTTLS must send EHLO again (RFC 3207 section 4.2). */
     if (row->run == ph_smtp_mail && session->state == PH_SMTP_START && session->protocol == PH_SMTP_SMTP &&
@@ -181,12 +179,12 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *se
         ph_smtp_greet(session, PH_BYTES(""), false);
     }
     if ((row->states & session->state) == 0) {
-        return refuse_now(conn, session, argument, why_not_now(session, row));
+        return refuse_now(conn, session, request, why_not_now(session, row));
     }
-    if (argument.len > 0 && !row->has_argument) {
+    if (request->argument.len > 0 && !row->has_argument) {
         return ph_smtp_refuse_syntax(conn);
     }
-    return row->run(conn, session, argument);
+    return row->run(conn, session, request);
 }
 
 /* ---- Input ---- */
@@ -223,88 +221,82 @@ static enum ph_step bare_lf(struct ph_conn *conn)
     return ph_smtp_hang_up(conn, PH_SMTP_REPLY_BARE_LF, "bare line feed");
 }
 
-static enum ph_step skip_input(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes input,
-                               size_t *out_consumed)
+static enum ph_step end_long_line(struct ph_conn *conn, struct ph_smtp_session *session)
 {
-    switch (ph_smtp_line_skip(input, out_consumed)) {
-    case PH_SMTP_LINE_OK: break;
-    case PH_SMTP_LINE_BARE_LF: return bare_lf(conn);
-    default: return wait_for_line(conn, session);
-    }
-    session->line_us = 0;
     session->mode = PH_SMTP_IN_COMMANDS;
-    enum ph_smtp_reply reply =
-        session->is_login_too_long ? PH_SMTP_REPLY_LOGIN_LINE_TOO_LONG : PH_SMTP_REPLY_LINE_TOO_LONG;
-    return after(conn, session, ph_smtp_refuse(conn, reply));
+    return ph_smtp_refuse(conn, session->is_login_too_long ? PH_SMTP_REPLY_LOGIN_LINE_TOO_LONG
+                                                           : PH_SMTP_REPLY_LINE_TOO_LONG);
 }
 
-static size_t line_max(const struct ph_smtp_session *session, struct ph_bytes input)
+/* Of a command, or of an answer in a login. */
+static enum ph_step take_line(struct ph_conn *conn, struct ph_smtp_session *session,
+                              const struct ph_smtp_request *request)
 {
-    size_t len = 0;
-    if (session->mode == PH_SMTP_IN_LOGIN) {
-        return PH_SMTP_LINE_MAX_AUTH;
+    uint64_t now_us = ph_mono_us(ph_conn_clock(conn));
+    if (session->mode != PH_SMTP_IN_LONG_LINE && is_useless(conn, session, now_us)) {
+        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TIMEOUT, "no message sent in time");
     }
-    while (len < input.len && ((input.ptr[len] | 0x20) >= 'a' && (input.ptr[len] | 0x20) <= 'z')) {
-        len++;
+    if (session->mode == PH_SMTP_IN_COMMANDS) {
+        session->command_us = now_us; /* its last octets may have come */
     }
-    const struct ph_smtp_row *row = ph_smtp_row_find(ph_bytes_first(input, len));
-    return row != NULL && (row->protocols & session->protocol) != 0 ? row->line_max : PH_SMTP_LINE_MAX;
-}
-
-static enum ph_step line_input(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes input,
-                               size_t *out_consumed)
-{
-    struct ph_bytes line;
     bool is_login = session->mode == PH_SMTP_IN_LOGIN;
-    enum ph_smtp_line_status status = ph_smtp_line_next(input, line_max(session, input), &line, out_consumed);
-    switch (status) {
+    switch (request->line) {
     case PH_SMTP_LINE_MORE: return wait_for_line(conn, session);
     case PH_SMTP_LINE_BARE_LF: return bare_lf(conn);
     case PH_SMTP_LINE_TOO_LONG:
         session->mode = PH_SMTP_IN_LONG_LINE;
         session->is_login_too_long = is_login;
         ph_smtp_forget_login(session);
-        return skip_input(conn, session, input, out_consumed);
+        return PH_STEP_AGAIN;
     case PH_SMTP_LINE_BARE_CR:
     case PH_SMTP_LINE_OK: break;
     }
     session->line_us = 0;
-    if (status == PH_SMTP_LINE_BARE_CR) {
+    if (session->mode == PH_SMTP_IN_LONG_LINE) {
+        return after(conn, session, end_long_line(conn, session));
+    }
+    if (request->line == PH_SMTP_LINE_BARE_CR) {
         ph_smtp_forget_login(session);
         session->mode = PH_SMTP_IN_COMMANDS;
         return after(conn, session, ph_smtp_refuse(conn, PH_SMTP_REPLY_BARE_CR));
     }
     return after(conn, session,
-                 is_login ? ph_smtp_login_line(conn, session, line)
-                          : run_command(conn, session, line, *out_consumed == input.len));
+                 is_login ? ph_smtp_login_line(conn, session, request->content)
+                          : run_command(conn, session, request));
 }
 
-/* Of a command, or of an answer in a login. */
-static enum ph_step some_line_input(struct ph_conn *conn, struct ph_smtp_session *session,
-                                    struct ph_bytes input, size_t *out_consumed)
+static bool is_in_message(const struct ph_smtp_session *session)
 {
-    uint64_t now_us = ph_mono_us(ph_conn_clock(conn));
-    if (is_useless(conn, session, now_us)) {
-        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TIMEOUT, "no message sent in time");
-    }
-    if (session->mode == PH_SMTP_IN_COMMANDS) {
-        session->command_us = now_us; /* its last octets may have come */
-    }
-    return line_input(conn, session, input, out_consumed);
+    return session->mode == PH_SMTP_IN_DATA || session->mode == PH_SMTP_IN_CHUNK;
 }
 
 static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
 {
     struct ph_smtp_session *session = ph_conn_session(conn);
-    switch (session->mode) {
-    case PH_SMTP_IN_COMMANDS:
-    case PH_SMTP_IN_LOGIN: return some_line_input(conn, session, input, out_consumed);
-    case PH_SMTP_IN_LONG_LINE: return skip_input(conn, session, input, out_consumed);
-    case PH_SMTP_IN_DATA: return after(conn, session, ph_smtp_data_input(conn, session, input, out_consumed));
-    case PH_SMTP_IN_CHUNK:
-        return after(conn, session, ph_smtp_chunk_input(conn, session, input, out_consumed));
+    if (is_in_message(session)) {
+        return after(conn, session,
+                     (session->mode == PH_SMTP_IN_DATA ? ph_smtp_data_input : ph_smtp_chunk_input)(
+                         conn, session, input, out_consumed));
     }
-    return PH_STEP_CLOSE;
+    struct ph_smtp_request request = {0};
+    (void)ph_smtp_read(&(struct ph_smtp_reading){0}, ph_smtp_read_mode(session), input, ph_conn_arena(conn),
+                       &request, out_consumed);
+    return take_line(conn, session, &request);
+}
+
+/* The session finds the end of a message itself, and drops whatever a front process passes after that. */
+static enum ph_step service_request(struct ph_conn *conn, const void *parsed)
+{
+    struct ph_smtp_session *session = ph_conn_session(conn);
+    const struct ph_smtp_request *request = parsed;
+    size_t consumed = 0;
+    return is_in_message(session) ? service_input(conn, request->content, &consumed)
+                                  : take_line(conn, session, request);
+}
+
+static unsigned service_read_mode(struct ph_conn *conn)
+{
+    return ph_smtp_read_mode(ph_conn_session(conn));
 }
 
 static enum ph_step service_resume(struct ph_conn *conn)
@@ -403,6 +395,7 @@ static void service_closed(struct ph_conn *conn, enum ph_close_reason reason)
         .command_name = ph_smtp_row_name, .open = (open_function), .input = service_input,                  \
         .produce = service_produce, .resume = service_resume, .tls_started = service_tls_started,           \
         .goodbye = service_goodbye, .is_engaged = service_is_engaged, .closed = service_closed,             \
+        .reader = &ph_smtp_reader, .read_mode = service_read_mode, .request = service_request,              \
     }
 
 const struct ph_service ph_smtp_service = PH_SMTP_SERVICE("smtp", open_smtp);

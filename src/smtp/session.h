@@ -16,13 +16,14 @@
 #include "smtp/data.h"
 #include "smtp/line.h"
 #include "smtp/reply.h"
+#include "smtp/request.h"
 #include "smtp/smtp.h"
 
 struct ph_smtp_filtering;
 struct ph_smtp_session;
 
 typedef enum ph_step ph_smtp_handler(struct ph_conn *conn, struct ph_smtp_session *session,
-                                     struct ph_bytes argument);
+                                     const struct ph_smtp_request *request);
 typedef enum ph_step ph_smtp_continue(struct ph_conn *conn, struct ph_smtp_session *session);
 
 /* Bits: a command's row says which have it. */
@@ -103,6 +104,9 @@ static inline const struct ph_smtp_context *ph_smtp_context_of(struct ph_conn *c
     return ph_conn_context(conn);
 }
 
+/* request.c */
+unsigned ph_smtp_read_mode(const struct ph_smtp_session *session);
+
 /* ---- Replies and the log (respond.c) ---- */
 
 /* Each returns PH_STEP_AGAIN. */
@@ -122,7 +126,7 @@ enum ph_step ph_smtp_fail(struct ph_conn *conn, enum ph_smtp_step_of what, const
 enum ph_step ph_smtp_hang_up(struct ph_conn *conn, enum ph_smtp_reply reply, const char *end);
 void ph_smtp_log_trouble(struct ph_conn *conn, const struct ph_error *err);
 
-/* ---- Refusals in the log and the history (refusal.c). ARGUMENT is that of the command, and may be invalid. ---- */
+/* ---- Refusals in the log and the history (refusal.c). ADDRESS is that of the request, and may be invalid. ---- */
 
 /* Returns the address in the path TEXT, or what the client may have meant by it, as printable text. */
 struct ph_bytes ph_smtp_claimed_address(struct ph_bytes text, struct ph_arena *arena);
@@ -132,15 +136,15 @@ void ph_smtp_log_sender(struct ph_conn *conn, const struct ph_smtp_session *sess
 void ph_smtp_log_recipient(struct ph_conn *conn, const struct ph_smtp_session *session,
                            struct ph_bytes recipient, const char *result);
 /* These also record it. */
-void ph_smtp_record_mail(struct ph_conn *conn, const struct ph_smtp_session *session,
-                         struct ph_bytes argument, const char *reason);
-void ph_smtp_record_rcpt(struct ph_conn *conn, const struct ph_smtp_session *session,
-                         struct ph_bytes argument, const char *reason);
+void ph_smtp_record_mail(struct ph_conn *conn, const struct ph_smtp_session *session, struct ph_bytes address,
+                         const char *reason);
+void ph_smtp_record_rcpt(struct ph_conn *conn, const struct ph_smtp_session *session, struct ph_bytes address,
+                         const char *reason);
 /* These first send REPLY. */
 enum ph_step ph_smtp_refuse_mail(struct ph_conn *conn, const struct ph_smtp_session *session,
-                                 struct ph_bytes argument, enum ph_smtp_reply reply);
+                                 struct ph_bytes address, enum ph_smtp_reply reply);
 enum ph_step ph_smtp_refuse_rcpt(struct ph_conn *conn, const struct ph_smtp_session *session,
-                                 struct ph_bytes argument, enum ph_smtp_reply reply);
+                                 struct ph_bytes address, enum ph_smtp_reply reply);
 
 /* ---- Filters (filter.c) ---- */
 
@@ -175,6 +179,8 @@ struct ph_smtp_row {
 const struct ph_smtp_row *ph_smtp_row_find(struct ph_bytes verb);
 /* For metrics: rows are numbered from 1. */
 unsigned ph_smtp_row_number(const struct ph_smtp_row *row);
+/* NULL: no such number. */
+const struct ph_smtp_row *ph_smtp_row_at(unsigned number);
 ph_metrics_command_name ph_smtp_row_name;
 /* The names of those that PROTOCOL has, each behind a blank. */
 void ph_smtp_put_names(struct ph_buf *out, enum ph_smtp_protocol protocol);

@@ -19,6 +19,7 @@
 extern const struct ph_service ph_smtp_service;
 extern const struct ph_service ph_submission_service;
 extern const struct ph_service ph_lmtp_service;
+extern const struct ph_reader ph_smtp_reader; /* of all three */
 
 /* A CR or LF that is not part of a CRLF. It never ends a line, whatever is chosen here. */
 enum ph_smtp_bare_newline {

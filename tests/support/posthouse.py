@@ -5,6 +5,7 @@
 it bound, and drives the administrator's commands. Stopping is a test too: the exit code must be 0 and no sanitizer may
 have said a word. POSTHOUSE_BIN names the binary, else it is the one that `make` builds.
 With POSTHOUSE_TEST_ENCRYPTED, every store that can be encrypted is, unless its test chooses.
+With POSTHOUSE_TEST_FRONT, every server has a front process, unless its test chooses.
 """
 
 import os
@@ -91,6 +92,8 @@ class Server:
             key.touch(0o600)
             key.write_text("5a" * 32)  # the same for all servers of a keyspace
             config = config | {"store": {"encryption_key_file": str(key)} | config.get("store", {})}
+        if os.environ.get("POSTHOUSE_TEST_FRONT") and self.binary == BINARY:
+            config = config | {"sandbox": {"front_process": True} | config.get("sandbox", {})}
         self.config_path.write_text(yaml.safe_dump(config, sort_keys=False))
 
     # ---- Life ----

@@ -19,7 +19,8 @@ PORTS = ["debian13", "arm64"]  # builds for other systems
 class Step:
     """One suite on one build. The part `peers` is the release build, with the tests that are marked `peer`.
 
-    The part `encrypted` is the release build with an encryption key for every store."""
+    The part `encrypted` is the release build with an encryption key for every store.
+    The wire tests run with a front process, except in the part `single`."""
 
     name: str  # SUITE:PART
     tier: str
@@ -95,6 +96,7 @@ STEPS = [
     Step("directory:release", "all", 100, "samba"),
     Step("recipes:release", "all", 120, "peers recipes"),
     Step("wire:encrypted", "all", 200),
+    Step("wire:single", "all", 200),
     Step("cli:asan", "all", 250, "peers"),
     Step("outbound:asan", "all", 150, "peers"),
     Step("unit:tsan", "all", 300),

@@ -15,6 +15,7 @@
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/uses.h"
+#include "net/ports.h"
 #include "outbound/route/hop.h"
 
 static const char *text_of(const struct ph_rule_job *job, struct ph_bytes text)
@@ -363,7 +364,11 @@ static int parse_days(const struct ph_rule_job *job, struct ph_bytes text, struc
 static int parse_hop(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
 {
     struct ph_hop hop;
-    const int result = ph_hop_parse(text, &hop, job->err);
+    int result = ph_hop_parse(text, &hop, job->err);
+    if (result == PH_OK && hop.kind != PH_HOP_DEFAULT && hop.path[0] == '\0' &&
+        ph_port_check(hop.endpoint.port, job->err) != PH_OK) {
+        result = PH_EINVALID;
+    }
     if (result == PH_OK) {
         rule->value = ph_bytes_str(ph_hop_format(&hop, ph_arena_alloc(job->arena, PH_HOP_TEXT_MAX)));
     }

@@ -270,6 +270,8 @@ static const struct {
     {2, "quarantine_holds", "true"},
     {3, "add_users_unclaimed", "false"},
     {3, "directories", ""},
+    {3, "connect_ports", ""},
+    {3, "front_process", "true"},
     {3, "mail_to", "postmaster"},
     {3, "mail_customers", "true"},
     {3, "quota_percent", "300"},

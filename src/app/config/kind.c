@@ -290,6 +290,13 @@ static bool is_field_rule(struct ph_bytes text)
     return text.len == 0 || (name.len > 0 && is_field(name) && is_printable(text));
 }
 
+static bool is_port_or_any(struct ph_bytes text)
+{
+    uint64_t port = 0;
+    return ph_bytes_eq(text, PH_BYTES("any")) ||
+           (ph_bytes_to_u64(text, &port) && port > 0 && port <= UINT16_MAX);
+}
+
 static const struct {
     bool (*is_valid)(struct ph_bytes text);
     const char *what;
@@ -326,6 +333,7 @@ static const struct {
     [PH_CONFIG_KIND_FIELD] = {is_field, "a header name such as X-Spam-Score, or \"\""},
     [PH_CONFIG_KIND_FIELD_RULE] = {is_field_rule, "a header such as \"X-Spam-Flag: YES\", or \"\""},
     [PH_CONFIG_KIND_MILTER] = {is_milter, "an address such as 127.0.0.1:11332 or unix:/run/example.sock"},
+    [PH_CONFIG_KIND_PORT] = {is_port_or_any, "a port from 1 to 65535, or any"},
     [PH_CONFIG_KIND_INTAKE] = {is_intake, "smtp, submission, lmtp or sendmail"},
     [PH_CONFIG_KIND_SERVICE] = {is_service, "a URL such as http://127.0.0.1:11334, auto or off"},
     [PH_CONFIG_KIND_CONTACT] = {is_contact, "a URI such as mailto:postmaster@example.org, or \"\""},

@@ -49,6 +49,7 @@ enum ph_config_kind {
     PH_CONFIG_KIND_BLOCKLIST,  /* ZONE or ZONE=FILTER */
     PH_CONFIG_KIND_FIELD,      /* the name of a header field, or nothing */
     PH_CONFIG_KIND_FIELD_RULE, /* NAME, NAME: VALUE, or nothing */
+    PH_CONFIG_KIND_PORT,       /* 1 to 65535, or any */
     PH_CONFIG_KIND_FOLDER,     /* a mailbox name, with an optional special-use attribute */
 };
 

@@ -33,6 +33,7 @@ static int give_to_listeners(struct ph_server *server, const json_t *list, struc
     }
     if (result == PH_OK) {
         ph_pool_set_tls(server->pool, tls);
+        ph_front_update(server->front.front);
     }
     ph_tls_context_unref(&tls);
     free(certificates);

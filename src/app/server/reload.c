@@ -162,6 +162,7 @@ static int take_over(struct ph_server *server, struct ph_config *config, struct 
     }
     if (result == PH_OK && has_tls) {
         ph_client_cas_replace(&server->client_cas, &prepared.client_cas);
+        ph_front_update(server->front.front);
     }
     if (result == PH_OK) {
         ph_config_free(&server->reloaded);

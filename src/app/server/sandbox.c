@@ -17,10 +17,12 @@
 #include "app/config/sender_auth.h"
 #include "app/config/sendmail_paths.h"
 #include "app/server/milters.h"
+#include "app/server/sandbox_ports.h"
 #include "app/server/sandbox_resolver.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "mime/charset.h"
+#include "net/ports.h"
 
 /* ---- Who we are ---- */
 
@@ -160,6 +162,20 @@ int ph_privileges_drop(const struct ph_privileges *privileges, struct ph_error *
         return ph_fail(err, PH_EBUG, "root privileges could be regained after they were dropped");
     }
     return PH_OK;
+}
+
+int ph_privileges_renounce(const struct ph_privileges *privileges, struct ph_error *err)
+{
+    const gid_t gid = privileges->gid;
+    if (privileges->has_user && (setgroups(0, NULL) != 0 || setresgid(gid, gid, gid) != 0)) {
+        return ph_fail_errno(err, PH_EDENIED, errno, "cannot switch to gid %u", (unsigned)gid);
+    }
+    const int result = ph_privileges_drop(privileges, err);
+    if (result == PH_OK &&
+        (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) != 0)) {
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "prctl");
+    }
+    return result;
 }
 
 /* ---- What we reach ---- */
@@ -421,6 +437,8 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
     } else if (ph_config_checks_senders(root)) {
         add_configured(&readable, root->dns.trust_anchor_file);
     }
+    struct ph_sandbox_ports ports =
+        ph_sandbox_may_connect(config) ? ph_sandbox_ports_of(root) : (struct ph_sandbox_ports){0};
     const struct ph_paths paths = {
         .writable = (const char *const *)writable.paths,
         .writable_count = writable.count,
@@ -428,9 +446,15 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
         .readable_count = readable.count,
         .socket_dirs = (const char *const *)sockets.paths,
         .socket_dir_count = sockets.count,
-        .may_connect = ph_sandbox_may_connect(config),
+        .may_connect = ports.is_any,
+        .ports = ports.list.items,
+        .port_count = ports.list.count,
     };
     int result = ph_landlock_restrict(&paths, out_version, err);
+    if (*out_version >= PH_LANDLOCK_WITH_PORTS && !ports.is_any && ports.list.count > 0) {
+        ph_ports_note(ports.list.items, ports.list.count);
+    }
+    ph_array_fini(&ports.list);
     free_list(&writable);
     free_list(&readable);
     free_list(&sockets);

@@ -39,6 +39,9 @@ void ph_privileges_lower_again(const struct ph_privileges *privileges);
  * the filter of system calls forbids them to. */
 int ph_privileges_drop(const struct ph_privileges *privileges, struct ph_error *err) PH_MUST_USE;
 
+/* For a process of one thread that binds no port: becomes that user for good, gives up its capabilities, and cannot be traced. */
+int ph_privileges_renounce(const struct ph_privileges *privileges, struct ph_error *err) PH_MUST_USE;
+
 /* Landlock: files outside are out of reach, reading and writing, and so are TCP connections to elsewhere
  * (sandbox_landlock.c). For the calling thread and those it starts. */
 struct ph_paths {
@@ -48,8 +51,11 @@ struct ph_paths {
     size_t readable_count;
     const char *const *socket_dirs; /* directories: unix sockets are made and removed in them */
     size_t socket_dir_count;
-    bool may_connect; /* by TCP: to Cassandra */
+    bool may_connect;      /* by TCP, to any port */
+    const uint16_t *ports; /* otherwise, to these */
+    size_t port_count;
 };
+enum { PH_LANDLOCK_WITH_PORTS = 4 };
 /* *OUT_VERSION: of the kernel's Landlock; 0: it has none, and nothing was done. Paths that are not there are left out. */
 int ph_landlock_restrict(const struct ph_paths *paths, int *out_version, struct ph_error *err) PH_MUST_USE;
 
@@ -57,7 +63,9 @@ int ph_landlock_restrict(const struct ph_paths *paths, int *out_version, struct 
  * new process, no TCP socket, no executable memory, nothing of mounts, modules, tracing. MAY_CONNECT: sockets that
  * connect to elsewhere, and none that listens. */
 int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph_error *err) PH_MUST_USE;
-/* Writes that filter to FD as a BPF program for ARCH, an SCMP_ARCH_* value. For tests of other architectures. */
+/* The filter of the front process: it can only use the descriptors that it has or is given. */
+int ph_seccomp_restrict_front(enum ph_config_seccomp mode, struct ph_error *err) PH_MUST_USE;
+/* Writes the server's filter to FD as a BPF program for ARCH, an SCMP_ARCH_* value. For tests of other architectures. */
 int ph_seccomp_export(uint32_t arch, bool may_connect, int fd, struct ph_error *err) PH_MUST_USE;
 
 /* Sanitizers start processes and read what they like: built with them, both do nothing and say so. */

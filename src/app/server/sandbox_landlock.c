@@ -17,7 +17,7 @@
 #define SYS_landlock_restrict_self 446
 #endif
 
-enum { CREATE_VERSION = 1, RULE_PATH_BENEATH = 1 };
+enum { CREATE_VERSION = 1, RULE_PATH_BENEATH = 1, RULE_NET_PORT = 2 };
 
 #define FS_EXECUTE (UINT64_C(1) << 0)
 #define FS_WRITE_FILE (UINT64_C(1) << 1)
@@ -83,7 +83,7 @@ int ph_landlock_restrict(const struct ph_paths *paths, int *out_version, struct 
     const struct ruleset handled = {
         .fs = FS_VERSION_1 | (version >= 2 ? FS_REFER : 0) | (version >= 3 ? FS_TRUNCATE : 0) |
               (version >= 5 ? FS_IOCTL_DEV : 0),
-        .net = version >= 4 && !paths->may_connect ? NET_CONNECT_TCP : 0,
+        .net = version >= PH_LANDLOCK_WITH_PORTS && !paths->may_connect ? NET_CONNECT_TCP : 0,
         .scoped = version >= 6 ? SCOPE_SIGNAL : 0,
     };
     /* An older kernel takes a longer struct as long as what it does not know is zero. */
@@ -98,6 +98,12 @@ int ph_landlock_restrict(const struct ph_paths *paths, int *out_version, struct 
     if (result == PH_OK) {
         result = allow_all(ruleset, paths->socket_dirs, paths->socket_dir_count,
                            FS_READ_DIR | FS_MAKE_SOCK | FS_REMOVE_FILE, err);
+    }
+    for (size_t i = 0; result == PH_OK && handled.net != 0 && i < paths->port_count; i++) {
+        const uint64_t rule[] = {NET_CONNECT_TCP, paths->ports[i]};
+        if (syscall(SYS_landlock_add_rule, ruleset, RULE_NET_PORT, rule, 0) != 0) {
+            result = ph_fail_errno(err, PH_EUNAVAILABLE, errno, "landlock: port %u", paths->ports[i]);
+        }
     }
     if (result == PH_OK && syscall(SYS_landlock_restrict_self, ruleset, 0) != 0) {
         result = ph_fail_errno(err, PH_EUNAVAILABLE, errno, "landlock");

@@ -2,6 +2,8 @@
 /* The sandbox is fixed at startup. A reload that needs more is refused, so that mail does not fail later. */
 #include "app/server/milters.h"
 #include "app/server/sandbox.h"
+#include "app/server/sandbox_ports.h"
+#include "net/ports.h"
 
 static int check_paths(char *const *paths, unsigned count, const char *what, struct ph_error *err)
 {
@@ -39,6 +41,27 @@ static int check_files(const struct ph_config_root *root, struct ph_error *err)
     return result;
 }
 
+/* Keys that need a restart keep their running values, so only the others can need a new port. */
+static int check_ports(const struct ph_config_root *running, const struct ph_config_root *loaded,
+                       struct ph_error *err)
+{
+    struct ph_config_root live = *running;
+    ph_config_copy_live(&live, loaded);
+    live.outbound.mode = running->outbound.mode;
+    struct ph_sandbox_ports ports = ph_sandbox_ports_of(&live);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < ports.list.count; i++) {
+        if (ph_port_check(ports.list.items[i], NULL) != PH_OK) {
+            result = ph_fail(
+                err, PH_EDENIED,
+                "the sandbox blocks port %u because the server did not need it at startup; restart the server",
+                ports.list.items[i]);
+        }
+    }
+    ph_array_fini(&ports.list);
+    return result;
+}
+
 int ph_sandbox_check_reload(const struct ph_config *running, int landlock_version,
                             const struct ph_config *config, struct ph_error *err)
 {
@@ -53,5 +76,6 @@ int ph_sandbox_check_reload(const struct ph_config *running, int landlock_versio
                        "startup; restart the server",
                        config->root->milters_count > 0 ? "milters" : "rspamd.controller_url");
     }
-    return check_files(config->root, err);
+    const int result = check_ports(running->root, config->root, err);
+    return result == PH_OK ? check_files(config->root, err) : result;
 }

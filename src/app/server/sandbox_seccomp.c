@@ -11,6 +11,7 @@
 #include <sched.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <seccomp.h>
 
@@ -157,6 +158,7 @@ static const char *const calls[] = {
     "setpriority",
     "sigaltstack",
     "tgkill",
+    "wait4",
     /* about us and the machine */
     "getcpu",
     "getegid",
@@ -222,6 +224,49 @@ static const char *const calls[] = {
     "utimensat_time64",
 };
 
+/* The front process has no call that takes a path, a process id or a socket address. */
+static const char *const front_calls[] = {
+    "brk",
+    "clock_gettime",
+    "clock_gettime64",
+    "close",
+    "epoll_ctl",
+    "epoll_pwait",
+    "epoll_wait",
+    "exit",
+    "exit_group",
+    "futex",
+    "futex_time64",
+    "getpid",
+    "getrandom",
+    "gettid",
+    "gettimeofday",
+    "madvise",
+    "mremap",
+    "munmap",
+    "poll",
+    "ppoll",
+    "ppoll_time64",
+    "read",
+    "recv",
+    "recvfrom",
+    "recvmsg",
+    "restart_syscall",
+    "rt_sigaction",
+    "rt_sigprocmask",
+    "rt_sigreturn",
+    "sched_yield",
+    "send",
+    "shutdown",
+    "sigreturn",
+    "time",
+    "write",
+};
+
+/* libc and OpenSSL try these and do without them, so they fail in every mode instead of ending the process. */
+static const char *const front_attempts[] = {"newfstatat", "open", "openat", "sched_getaffinity",
+                                             "setsockopt", "stat", "statx",  "sysinfo"};
+
 static const uint32_t actions[] = {
     [PH_CONFIG_SECCOMP_ENFORCE] = SCMP_ACT_ERRNO(EPERM),
     [PH_CONFIG_SECCOMP_KILL] = SCMP_ACT_KILL_PROCESS,
@@ -245,16 +290,44 @@ static int add_mmap(scmp_filter_ctx filter, uint32_t arch)
     return result;
 }
 
+static int add_named(scmp_filter_ctx filter, uint32_t action, const char *const *names, size_t count)
+{
+    int result = 0;
+    for (size_t i = 0; result == 0 && i < count; i++) {
+        int number = seccomp_syscall_resolve_name(names[i]);
+        /* Other negative numbers are libseccomp's own, for calls that go through socketcall here or do not exist. */
+        result = number == __NR_SCMP_ERROR ? 0 : seccomp_rule_add(filter, action, number, 0);
+    }
+    return result;
+}
+
+/* With an address, sendto would open a connection (TCP Fast Open). abort() needs tgkill. */
+static int add_front_rules(scmp_filter_ctx filter, enum ph_config_seccomp mode)
+{
+    const struct {
+        int number;
+        struct scmp_arg_cmp condition;
+    } by_argument[] = {
+        {SCMP_SYS(sendto), SCMP_CMP(4, SCMP_CMP_EQ, 0)},
+        {SCMP_SYS(tgkill), SCMP_CMP(0, SCMP_CMP_EQ, (scmp_datum_t)getpid())},
+        {SCMP_SYS(mprotect), SCMP_CMP(2, SCMP_CMP_MASKED_EQ, PROT_EXEC, 0)},
+    };
+    int result = add_named(filter, SCMP_ACT_ALLOW, front_calls, sizeof front_calls / sizeof front_calls[0]);
+    if (result == 0 && mode == PH_CONFIG_SECCOMP_KILL) {
+        result = add_named(filter, SCMP_ACT_ERRNO(EPERM), front_attempts,
+                           sizeof front_attempts / sizeof front_attempts[0]);
+    }
+    for (size_t i = 0; result == 0 && i < sizeof by_argument / sizeof by_argument[0]; i++) {
+        result = seccomp_rule_add(filter, SCMP_ACT_ALLOW, by_argument[i].number, 1, by_argument[i].condition);
+    }
+    return result == 0 ? add_mmap(filter, seccomp_arch_native()) : result;
+}
+
 /* 0 or a negative errno, as libseccomp has it. */
 static int add_rules(scmp_filter_ctx filter, uint32_t arch, bool may_connect)
 {
     const bool is_s390 = arch == SCMP_ARCH_S390 || arch == SCMP_ARCH_S390X;
-    int result = 0;
-    for (size_t i = 0; result == 0 && i < sizeof calls / sizeof calls[0]; i++) {
-        int number = seccomp_syscall_resolve_name(calls[i]);
-        /* Other negative numbers are libseccomp's own, for calls that go through socketcall here or do not exist. */
-        result = number == __NR_SCMP_ERROR ? 0 : seccomp_rule_add(filter, SCMP_ACT_ALLOW, number, 0);
-    }
+    int result = add_named(filter, SCMP_ACT_ALLOW, calls, sizeof calls / sizeof calls[0]);
     const struct {
         int number;
         unsigned argument;
@@ -289,7 +362,9 @@ static int add_rules(scmp_filter_ctx filter, uint32_t arch, bool may_connect)
     return result;
 }
 
-int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph_error *err)
+enum role { SERVER, CONNECTING_SERVER, FRONT };
+
+static int restrict_role(enum ph_config_seccomp mode, enum role role, struct ph_error *err)
 {
     if (mode == PH_CONFIG_SECCOMP_OFF) {
         return PH_OK;
@@ -298,7 +373,8 @@ int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph
     if (filter == NULL) {
         return ph_fail(err, PH_EUNAVAILABLE, "seccomp: cannot create the filter");
     }
-    int result = add_rules(filter, seccomp_arch_native(), may_connect);
+    int result = role == FRONT ? add_front_rules(filter, mode)
+                               : add_rules(filter, seccomp_arch_native(), role == CONNECTING_SERVER);
     if (result == 0) {
         result = seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1);
     }
@@ -309,6 +385,16 @@ int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph
     }
     seccomp_release(filter);
     return result == 0 ? PH_OK : ph_fail_errno(err, PH_EUNAVAILABLE, -result, "seccomp");
+}
+
+int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph_error *err)
+{
+    return restrict_role(mode, may_connect ? CONNECTING_SERVER : SERVER, err);
+}
+
+int ph_seccomp_restrict_front(enum ph_config_seccomp mode, struct ph_error *err)
+{
+    return restrict_role(mode, FRONT, err);
 }
 
 int ph_seccomp_export(uint32_t arch, bool may_connect, int fd, struct ph_error *err)

@@ -49,7 +49,8 @@ static void raise_descriptors(const struct ph_server *server)
     }
     limit.rlim_cur = limit.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &limit);
-    rlim_t wanted = server->config->root->limits.connections + (rlim_t)OTHER_DESCRIPTORS;
+    const rlim_t each = ph_server_has_front(server->config->root) ? 2 : 1;
+    rlim_t wanted = (each * server->config->root->limits.connections) + OTHER_DESCRIPTORS;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < wanted) {
         ph_log_event(&server->log, PH_LOG_WARNING, "few-descriptors",
                      "the limit is %llu file descriptors, but limits.connections = %u needs %llu",
@@ -145,6 +146,7 @@ static int listen_one(struct ph_server *server, const struct ph_config_listener 
         .unix_mode = (unsigned)strtoul(config->mode, NULL, 8),
         .client_ca = client_ca,
         .has_sasl_external = config->sasl_external,
+        .front = server->front.front,
         .service = protocols[config->protocol].service,
         .context = context_of(server, config->protocol),
     };
@@ -214,6 +216,7 @@ static int open_pool(struct ph_server *server, struct ph_error *err)
         .workers = root->workers.threads,
         .threads_max = root->workers.threads_max,
         .connections_max = root->limits.connections,
+        .has_front = server->front.front != NULL,
         .connections_per_address_max = root->limits.connections_per_address,
         .unauthenticated_per_address_max = root->limits.unauthenticated_per_address,
         .connections_per_user_max = root->limits.connections_per_user,
@@ -344,6 +347,7 @@ static int serve(struct ph_server *server, struct ph_error *err)
     ph_log_end(&line);
     ph_notify_ready();
     result = ph_pool_run(server->pool, err);
+    result = result == PH_OK ? ph_front_check(server->front.front, err) : result;
     ph_notify_stopping(); /* of a drain no signal tells */
     ph_signals_end(&server->signals);
     return result;
@@ -523,6 +527,13 @@ static int start(struct ph_server *server, struct ph_error *err)
     struct ph_tls_context *tls = NULL;
     int result = ph_server_standby_prepare(server, err);
     if (result == PH_OK) {
+        result = ph_privileges_find(server->config, &server->privileges, err);
+        ph_server_standby_choose_user(server);
+    }
+    if (result == PH_OK && serves_mail(server)) {
+        result = ph_server_front_open(&server->front, server->config, &server->privileges, &server->log, err);
+    }
+    if (result == PH_OK) {
         result = ph_config_tls(server->config, &tls, err);
     }
     if (result == PH_OK) {
@@ -530,10 +541,6 @@ static int start(struct ph_server *server, struct ph_error *err)
     }
     if (result == PH_OK) {
         result = ph_client_cas_read(server->config->root, &server->client_cas, err);
-    }
-    if (result == PH_OK) {
-        result = ph_privileges_find(server->config, &server->privileges, err);
-        ph_server_standby_choose_user(server);
     }
     if (result == PH_OK && server->standby.mode != PH_MODE_MIRROR) {
         result = ph_sendmail_spool_open(server, err);
@@ -579,6 +586,9 @@ static int start(struct ph_server *server, struct ph_error *err)
     if (result == PH_OK) {
         result = ph_sandbox_calls(server->config, err);
     }
+    if (result == PH_OK && server->front.front != NULL) {
+        result = ph_front_start(server->front.front, server->pool, err);
+    }
     if (result == PH_OK) {
         result = serves_mail(server) ? ph_server_begin_work(server, err) : begin_standby(server, err);
     }
@@ -599,6 +609,7 @@ static void undo(struct ph_server *server)
     ph_http_services_stop(&server->http); /* after ACME, which installs certificates there */
     ph_server_certificates_fini(&server->certificates);
     ph_server_outbound_fini(&server->outbound);
+    ph_server_front_close(&server->front);
     if (server->pool != NULL) {
         ph_pool_free(&server->pool);
     }

@@ -22,6 +22,7 @@
 #include "app/mirror/process.h"
 #include "app/server/account_watch.h"
 #include "app/server/certificates.h"
+#include "app/server/front.h"
 #include "app/server/http_services.h"
 #include "app/server/inbound.h"
 #include "app/server/live.h"
@@ -50,6 +51,7 @@ struct ph_server {
     uint64_t started_us;
     struct ph_log log;
     struct ph_privileges privileges;
+    struct ph_server_front front;
     int landlock_version;
     int lock_fd; /* of the data directory, where the store has no lock; -1: none */
     struct ph_layers layers;

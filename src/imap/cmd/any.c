@@ -148,19 +148,18 @@ enum ph_step ph_imap_logout(struct ph_conn *conn, struct ph_imap_session *sessio
 
 /* ---- ID ---- */
 
-static void log_id(struct ph_conn *conn, const struct ph_imap_words *words)
+static void log_id(struct ph_conn *conn, const struct ph_imap_id *id)
 {
     struct ph_log_line line;
     if (!ph_log_is_on(ph_conn_logger(conn), PH_LOG_DEBUG)) {
         return;
     }
     ph_conn_log(conn, &line, PH_LOG_DEBUG, "client");
-    for (size_t i = 0; i + 1 < words->count; i += 2) {
-        if (ph_bytes_ieq(words->words[i], PH_BYTES("name"))) {
-            ph_log_bytes(&line, "name", words->words[i + 1]);
-        } else if (ph_bytes_ieq(words->words[i], PH_BYTES("version"))) {
-            ph_log_bytes(&line, "version", words->words[i + 1]);
-        }
+    if (id->name.ptr != NULL) {
+        ph_log_bytes(&line, "name", id->name);
+    }
+    if (id->version.ptr != NULL) {
+        ph_log_bytes(&line, "version", id->version);
     }
     ph_log_end(&line);
 }
@@ -169,7 +168,7 @@ static void log_id(struct ph_conn *conn, const struct ph_imap_words *words)
 enum ph_step ph_imap_id(struct ph_conn *conn, struct ph_imap_session *session,
                         const struct ph_imap_command *command)
 {
-    log_id(conn, &command->words);
+    log_id(conn, &command->id);
     struct ph_buf *out = ph_conn_out(conn);
     ph_buf_str(out, "* ID (\"name\" \"Posthouse\"");
     if (session->state != PH_IMAP_NOT_AUTHENTICATED) {

@@ -24,7 +24,7 @@ static bool take_tag(struct ph_imap_reader *reader, struct ph_bytes *out_tag)
     return true;
 }
 
-const char *ph_imap_parse(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
+const char *ph_imap_parse_name(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
 {
     *out_command = (struct ph_imap_command){.tag = PH_BYTES("*")};
     struct ph_bytes name;
@@ -41,9 +41,11 @@ const char *ph_imap_parse(struct ph_imap_reader *reader, struct ph_imap_command 
         }
     }
     out_command->row = ph_imap_row_find(name, out_command->is_uid);
-    if (out_command->row == NULL) {
-        return "Unknown command";
-    }
+    return out_command->row == NULL ? "Unknown command" : NULL;
+}
+
+const char *ph_imap_parse_arguments(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
+{
     const char *complaint = NULL;
     if (out_command->row->parse != NULL) {
         complaint = out_command->row->parse(reader, out_command);
@@ -52,4 +54,10 @@ const char *ph_imap_parse(struct ph_imap_reader *reader, struct ph_imap_command 
         complaint = "Unexpected extra arguments";
     }
     return complaint;
+}
+
+const char *ph_imap_parse(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
+{
+    const char *complaint = ph_imap_parse_name(reader, out_command);
+    return complaint != NULL ? complaint : ph_imap_parse_arguments(reader, out_command);
 }

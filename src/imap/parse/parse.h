@@ -11,6 +11,8 @@
 
 /* Tag, name and arguments. NULL, or the text of a BAD; out_command->tag is then "*" where no tag could be read. */
 const char *ph_imap_parse(struct ph_imap_reader *reader, struct ph_imap_command *out_command);
+/* The same in two steps. */
+ph_imap_parser ph_imap_parse_name, ph_imap_parse_arguments;
 
 /* parse_fetch.c */
 ph_imap_parser ph_imap_parse_fetch;

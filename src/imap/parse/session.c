@@ -62,9 +62,9 @@ static bool take_id_value(struct ph_imap_reader *reader, struct ph_bytes *out_va
 const char *ph_imap_parse_id(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
 {
     static const char usage[] = "Usage: ID NIL, or ID (field value ...) with at most 30 fields";
-    struct ph_imap_words *words = &out_command->words;
-    size_t max = (size_t)2 * ID_FIELDS_MAX;
-    *words = (struct ph_imap_words){ph_arena_alloc(reader->arena, max * sizeof(struct ph_bytes)), 0};
+    struct ph_imap_id *id = &out_command->id;
+    size_t count = 0;
+    *id = (struct ph_imap_id){0};
     if (!ph_imap_take(reader, ' ')) {
         return usage;
     }
@@ -75,11 +75,18 @@ const char *ph_imap_parse_id(struct ph_imap_reader *reader, struct ph_imap_comma
         return NULL; /* not in the grammar, but said by some */
     }
     do {
-        if (words->count + 2 > max || !ph_imap_astring(reader, &words->words[words->count]) ||
-            !ph_imap_take(reader, ' ') || !take_id_value(reader, &words->words[words->count + 1])) {
+        struct ph_bytes field;
+        struct ph_bytes value;
+        if (count++ == ID_FIELDS_MAX || !ph_imap_astring(reader, &field) || !ph_imap_take(reader, ' ') ||
+            !take_id_value(reader, &value)) {
             return usage;
         }
-        words->count += 2;
+        value = value.len == 0 ? PH_BYTES("") : ph_bytes_first(value, PH_LOG_LINE_BYTES);
+        if (ph_bytes_ieq(field, PH_BYTES("name"))) {
+            id->name = value;
+        } else if (ph_bytes_ieq(field, PH_BYTES("version"))) {
+            id->version = value;
+        }
     } while (ph_imap_take(reader, ' '));
     return ph_imap_take(reader, ')') ? NULL : usage;
 }

@@ -50,7 +50,8 @@ static void write_config(unsigned number)
     fprintf(file, "compatibility_level: %d\nhostname: %c." SIM_DOMAIN "\ndata_dir: %s\n",
             PH_CONFIG_LEVEL_NEWEST, 'a' + number, server->directory);
     fprintf(file,
-            "store: {engine: cassandra}\nsandbox: {landlock: false, seccomp: 'off'}\nhistory: {days: 0}\n");
+            "store: {engine: cassandra}\nsandbox: {landlock: false, seccomp: 'off', front_process: false}\n"
+            "history: {days: 0}\n");
     fprintf(file, "cassandra: {contact_points: [192.0.2.100], local_datacenter: dc%u, profile: %s}\n",
             number % 2 + 1, sim_settings.profile);
     fprintf(file, "cluster: {notifications: %s, address: %s}\n",

@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The main thread reads the control socket and watches the others. A connection stays with its thread, so it needs no lock. */
+#include "net/front/process.h"
+
+#include <errno.h>
+#include <openssl/rand.h>
+#include <openssl/ssl.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/array.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "net/front/descriptors.h"
+#include "net/front/frame.h"
+#include "net/front/relay.h"
+
+enum { EVENTS_AT_A_TIME = 64 };
+
+struct loop {
+    struct ph_thread thread;
+    struct ph_relay_tools tools;
+    atomic_uint rounds; /* odd while it waits for events; 0 until it runs */
+    unsigned rounds_seen;
+};
+
+struct front {
+    const struct ph_front_process *process;
+    struct loop *loops;
+    unsigned next_loop;
+    struct ph_relay_certificates certificates;
+    PH_ARRAY(struct ph_relay_listener) listeners;
+    struct ph_buf settings; /* the parts so far */
+    bool has_settings;
+    uint8_t packet[PH_FRAME_HEADER_BYTES + PH_FRAME_PAYLOAD_MAX];
+};
+
+static void run_loop(void *arg)
+{
+    struct loop *loop = arg;
+    struct epoll_event events[EVENTS_AT_A_TIME];
+    for (;;) {
+        loop->rounds++;
+        const int count = epoll_wait(loop->tools.epoll_fd, events, EVENTS_AT_A_TIME, -1);
+        loop->rounds++;
+        ph_relay_handle(&loop->tools, events, count < 0 ? 0 : (size_t)count);
+    }
+}
+
+static int start_loops(struct front *front, struct ph_error *err)
+{
+    front->loops = ph_zalloc(front->process->threads * sizeof *front->loops);
+    int result = PH_OK;
+    for (unsigned i = 0; result == PH_OK && i < front->process->threads; i++) {
+        struct loop *loop = &front->loops[i];
+        result = ph_relay_tools_init(&loop->tools, &front->certificates, err);
+        result = result == PH_OK ? ph_thread_start(&loop->thread, "relay", run_loop, loop, err) : result;
+        while (result == PH_OK && loop->rounds == 0) {
+            ph_sleep_us(100); /* a starting thread makes calls that the sandbox forbids */
+        }
+    }
+    return result;
+}
+
+/* Stays silent while a thread is stuck, so that the core replaces this process. */
+static void report(struct front *front)
+{
+    bool is_alive = true;
+    for (unsigned i = 0; i < front->process->threads; i++) {
+        struct loop *loop = &front->loops[i];
+        const unsigned rounds = loop->rounds;
+        is_alive = is_alive && (rounds % 2 == 1 || rounds != loop->rounds_seen);
+        loop->rounds_seen = rounds;
+    }
+    struct ph_buf packet = PH_BUF(PH_FRAME_HEADER_BYTES);
+    ph_frame_put(&packet, PH_FRAME_ALIVE, PH_FRONT_VERSION, PH_BYTES(""));
+    if (is_alive) {
+        (void)send(front->process->control_fd, packet.ptr, packet.len, MSG_NOSIGNAL | MSG_DONTWAIT);
+    }
+    ph_buf_fini(&packet);
+}
+
+/* ---- Settings ---- */
+
+static int set_listener(struct front *front, size_t number, const struct ph_frame *frame,
+                        struct ph_error *err)
+{
+    const struct ph_reader *const *reader = front->process->readers;
+    for (uint32_t i = 0; i < frame->number && *reader != NULL; i++) {
+        reader++;
+    }
+    if (*reader == NULL) {
+        return ph_fail(err, PH_EBUG, "listener %zu has no reader", number);
+    }
+    struct ph_client_ca *ca = NULL;
+    const int result = frame->payload.len == 0 ? PH_OK : ph_client_ca_import(frame->payload, &ca, err);
+    if (number == front->listeners.count) {
+        ph_array_push(&front->listeners, (struct ph_relay_listener){*reader, ca});
+    } else if (ca != NULL && front->listeners.items[number].client_ca != NULL) {
+        ph_client_ca_replace(front->listeners.items[number].client_ca, &ca);
+    } else {
+        ph_client_ca_free(&ca);
+    }
+    return result;
+}
+
+static int set_certificates(struct front *front, const struct ph_tls_options *options, struct ph_error *err)
+{
+    struct ph_tls_context *tls = NULL;
+    const int result = options->certificate_count == 0 ? PH_OK : ph_tls_context_new(options, &tls, err);
+    pthread_mutex_lock(&front->certificates.lock);
+    struct ph_tls_context *old = front->certificates.tls;
+    front->certificates.tls = tls;
+    pthread_mutex_unlock(&front->certificates.lock);
+    ph_tls_context_unref(&old);
+    return result;
+}
+
+static int apply_settings(struct front *front, struct ph_error *err)
+{
+    PH_ARRAY(struct ph_tls_certificate) certificates = {0};
+    bool is_only_tls13 = false;
+    size_t listeners = 0;
+    int result = PH_OK;
+    for (struct ph_bytes rest = ph_buf_view(&front->settings); result == PH_OK && rest.len > 0;) {
+        struct ph_frame frame = {0};
+        const int len = ph_frame_take(rest, SIZE_MAX, &frame);
+        if (frame.type == PH_FRAME_LISTENER) {
+            result = set_listener(front, listeners++, &frame, err);
+        } else if (frame.type == PH_FRAME_CERTIFICATE &&
+                   ph_bytes_find(frame.payload, '\0') < frame.payload.len) {
+            const char *pem = (const char *)frame.payload.ptr;
+            ph_array_push(&certificates, (struct ph_tls_certificate){"certificate", "key", pem, pem});
+            is_only_tls13 = frame.number != 0;
+        } else {
+            result = ph_fail(err, PH_EBUG, "the settings are malformed");
+        }
+        rest = ph_bytes_from(rest, (size_t)len);
+    }
+    const struct ph_tls_options options = {certificates.items, (unsigned)certificates.count, is_only_tls13};
+    result = result == PH_OK ? set_certificates(front, &options, err) : result;
+    ph_array_fini(&certificates);
+    ph_buf_wipe(&front->settings);
+    return result;
+}
+
+/* ---- The control socket ---- */
+
+static void add_connection(struct front *front, uint32_t listener, const int fds[PH_DESCRIPTORS_MAX])
+{
+    front->next_loop = (front->next_loop + 1) % front->process->threads;
+    if (listener < front->listeners.count && fds[1] >= 0) {
+        ph_relay_start(&front->loops[front->next_loop].tools, &front->listeners.items[listener], fds[0],
+                       fds[1]);
+        return;
+    }
+    for (size_t i = 0; i < PH_DESCRIPTORS_MAX && fds[i] >= 0; i++) {
+        close(fds[i]);
+    }
+}
+
+/* Returns 1 at the end. */
+static int take_packet(struct front *front, struct ph_error *err)
+{
+    int fds[PH_DESCRIPTORS_MAX];
+    struct ph_frame frame = {0};
+    const ssize_t len =
+        ph_descriptors_receive(front->process->control_fd, front->packet, sizeof front->packet, fds);
+    if (len <= 0) {
+        return len < 0 && errno == EINTR ? PH_OK : 1;
+    }
+    if (ph_frame_take(ph_bytes_of(front->packet, (size_t)len), PH_FRAME_PAYLOAD_MAX, &frame) != len ||
+        (frame.type != PH_FRAME_CONNECTION && frame.type != PH_FRAME_SETTINGS)) {
+        return ph_fail(err, PH_EBUG, "the core sent an invalid message");
+    }
+    if (frame.type == PH_FRAME_CONNECTION) {
+        add_connection(front, frame.number, fds);
+        return PH_OK;
+    }
+    ph_buf_bytes(&front->settings, frame.payload);
+    const int result = frame.number == 0 ? PH_OK : apply_settings(front, err);
+    if (result == PH_OK && frame.number != 0) {
+        front->has_settings = true;
+    }
+    return result;
+}
+
+/* OpenSSL and the C library read their files at the first use. */
+static int prepare_libraries(struct ph_error *err)
+{
+    uint8_t byte;
+    tzset();
+    return OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG | OPENSSL_INIT_LOAD_SSL_STRINGS, NULL) == 1 &&
+                   RAND_bytes(&byte, 1) == 1
+               ? PH_OK
+               : ph_fail(err, PH_EUNAVAILABLE, "cannot initialize OpenSSL");
+}
+
+int ph_front_serve(const struct ph_front_process *process, struct ph_error *err)
+{
+    static struct front front; /* the threads use it until the process ends */
+    front.process = process;
+    front.settings = PH_BUF(SIZE_MAX);
+    pthread_mutex_init(&front.certificates.lock, NULL);
+    int result = prepare_libraries(err);
+    result = result == PH_OK ? start_loops(&front, err) : result;
+    result = result == PH_OK ? process->confine(process->ctx, err) : result;
+    if (result == PH_OK) {
+        report(&front);
+    }
+    while (result == PH_OK && !front.has_settings) {
+        result = take_packet(&front, err);
+    }
+    for (uint64_t report_at_us = 0; result == PH_OK;) {
+        if (ph_now_us() >= report_at_us) {
+            report(&front);
+            report_at_us = ph_after_ms(PH_FRONT_ALIVE_MS);
+        }
+        struct pollfd control = {.fd = process->control_fd, .events = POLLIN};
+        result = poll(&control, 1, PH_FRONT_ALIVE_MS) > 0 ? take_packet(&front, err) : PH_OK;
+    }
+    return result == 1 ? PH_OK : result;
+}
