@@ -370,6 +370,7 @@ void ph_store_message_state_set_flags(struct ph_plan *plan, const struct ph_mess
     out_slots[0] = (struct ph_number_slots){.uid = NULL, .modseq = &truth->params[3]};
     out_slots[1] = out_slots[0];
     if (seen->row.has_uid) {
+        truth->goes_first = true; /* a repair could not undo flags that only the listing has */
         struct ph_plan_entry *projection = ph_plan_add_values(
             plan, PH_STAGE_PROJECTION, PH_STMT_MESSAGE_ID_SET_FLAGS, 0, values, SET_PARAMS);
         out_slots[1].modseq = &projection->params[3];
