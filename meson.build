@@ -138,6 +138,13 @@ busy_layers = ['base', 'net', 'mime', 'db', 'blob', 'store', 'mailbox', 'sieve',
 idle_args = get_option('b_sanitize').contains('address') ? ['-O0'] : []
 test_args += idle_args
 
+# The ASan build runs each fuzz target once on its seeds and its stored corpus.
+replays_corpus = with_tests and get_option('b_sanitize').contains('address')
+if replays_corpus
+  replay = static_library('fuzz-replay', 'tests/fuzz/replay.c')
+  run_fuzz = find_program('tools/run-fuzz')
+endif
+
 # ---- The layers, lowest first ----
 
 include = include_directories('src')
@@ -240,6 +247,9 @@ foreach layer : layers
   foreach file : fuzzers
     if fuzz
       executable(fs.stem(file), file, dependencies: below, link_args: fuzz_link_args, link_depends: link_needs)
+    elif replays_corpus
+      program = executable(fs.stem(file), file, c_args: test_args, dependencies: below, link_with: replay, link_depends: link_needs)
+      test(layer / fs.stem(file), run_fuzz, args: ['--replay', program.full_path()], depends: program, suite: 'unit', timeout: 120)
     endif
   endforeach
 endforeach

@@ -132,7 +132,7 @@ def measure_site(site: day_servers.Site, world: day_servers.World, build: pathli
         site.stop()
 
 
-def measure_sites(directory: pathlib.Path, build: pathlib.Path, size: Size, with_peers: bool) -> Figures:
+def measure_sites(directory: pathlib.Path, build: pathlib.Path, size: Size, other: str | None) -> Figures:
     directory.chmod(0o711)  # the peer's processes have users of their own
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     results: Figures = {"machine": {"processors": os.cpu_count(), "load": os.getloadavg()[0]}, "size": dataclasses.asdict(size)}
@@ -140,7 +140,11 @@ def measure_sites(directory: pathlib.Path, build: pathlib.Path, size: Size, with
     try:
         world.start()
         ours = day_servers.Posthouse(directory / "posthouse", build / "posthouse")
-        sites = [ours, day_servers.Stack(directory / "stack", ours.password_hash)] if with_peers else [ours]
+        sites: list[day_servers.Site] = [ours]
+        if other == "peers":
+            sites.append(day_servers.Stack(directory / "stack", ours.password_hash))
+        elif other == "one-process":
+            sites.append(day_servers.OneProcess(directory / "single", build / "posthouse"))
         return results | {"sites": {site.name: measure_site(site, world, build, size) for site in sites}}
     finally:
         world.stop()
@@ -159,7 +163,12 @@ def main() -> None:
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "release", metavar="DIR", help="the build directory")
     parser.add_argument("--data", metavar="DIR", help="where to put the stores")
     parser.add_argument("--quick", action="store_true", help="few accounts and short steps; writes no documentation")
-    parser.add_argument("--without-peers", action="store_true", help="Posthouse alone; writes no documentation")
+    others = parser.add_mutually_exclusive_group()
+    parser.set_defaults(other="peers")
+    others.add_argument("--without-peers", dest="other", action="store_const", const=None, help="Posthouse alone; writes no documentation")
+    others.add_argument(
+        "--one-process", dest="other", action="store_const", const="one-process", help="compare with itself without a front process"
+    )
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     for field in dataclasses.fields(Size):
         parser.add_argument(f"--{field.name.replace('_', '-')}", type=int, metavar="N", help=f"default {getattr(FULL, field.name)}")
@@ -170,11 +179,11 @@ def main() -> None:
     changes = {name: value for name in dataclasses.asdict(FULL) if (value := getattr(options, name)) is not None}
     size = dataclasses.replace(QUICK if options.quick else FULL, **changes)
     with tempfile.TemporaryDirectory(prefix="posthouse-bench-", dir=options.data) as temporary:
-        results = measure_sites(pathlib.Path(temporary).resolve(), options.build.resolve(), size, not options.without_peers)
+        results = measure_sites(pathlib.Path(temporary).resolve(), options.build.resolve(), size, options.other)
     RESULTS.parent.mkdir(exist_ok=True)
     RESULTS.write_text(json.dumps(results, indent=1))
     print(day_report.as_text(results), flush=True)
-    if size == FULL and not options.without_peers:
+    if size == FULL and options.other == "peers":
         day_report.record(results)
 
 

@@ -235,6 +235,14 @@ class Posthouse(Site):
         relay_servers.wait_until(lambda: servers.ask(self.store, ("index status", {}, b""))[0]["state"] != "working", "the text index")
 
 
+class OneProcess(Posthouse):
+    name = "without a front process"
+
+    def start(self, accounts: int) -> None:
+        self.command += ["--set", "sandbox.front_process=false"]
+        super().start(accounts)
+
+
 class Stack(Site):
     """Postfix, Dovecot with Pigeonhole, OpenDKIM and OpenDMARC."""
 

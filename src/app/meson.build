@@ -170,4 +170,10 @@ unit_tests = files(
   'server/sandbox_test.c',
   'storage/residency_test.c',
 )
-fuzzers = files('cli/fuzz_operator_text.c', 'cli/provision/fuzz_yaml_tree.c', 'storage/fuzz_site.c')
+fuzzers = files(
+  'cli/fuzz_operator_text.c',
+  'cli/provision/fuzz_yaml_tree.c',
+  'server/fuzz_front_channel.c',
+  'server/fuzz_front_reader.c',
+  'storage/fuzz_site.c',
+)
