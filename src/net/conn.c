@@ -153,7 +153,9 @@ static void set_deadline(struct ph_conn *conn)
         handshake_ms = client->handshake_ms != 0 ? client->handshake_ms : handshake_ms;
     }
     bool is_late = has_no_patience(atomic_load(&conn->close_request));
-    bool is_orderly = conn->close_reason == PH_CLOSE_SERVICE || conn->close_reason == PH_CLOSE_PEER;
+    /* The front may still hold the end of an answer, for which a stop waits as it does for our own. */
+    bool is_orderly = conn->close_reason == PH_CLOSE_SERVICE || conn->close_reason == PH_CLOSE_PEER ||
+                      (conn->close_reason == PH_CLOSE_SHUTDOWN && ph_link_is_active(conn));
     switch (conn->next_action) {
     case PH_NEXT_PROXY:
     case PH_NEXT_HANDSHAKE: deadline = phase_end(conn, now_ms, handshake_ms); break;
@@ -405,6 +407,7 @@ void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events
         case PH_TURN_GO_ON: continue;
         case PH_TURN_WAIT_INPUT: is_gone = arm(conn, EPOLLIN); break;
         case PH_TURN_WAIT_OUTPUT: is_gone = arm(conn, EPOLLOUT); break;
+        case PH_TURN_WAIT_HANG_UP: is_gone = arm(conn, EPOLLHUP); break;
         case PH_TURN_YIELD: is_gone = arm(conn, EPOLLIN | EPOLLOUT); break;
         case PH_TURN_PARK: hand_over(conn, PH_EVENT_RESUME); return;
         case PH_TURN_FINISH: break;

@@ -269,31 +269,31 @@ static enum ph_io write_batch(struct ph_conn *conn, struct ph_bytes text, size_t
 }
 
 /* Frames that the stream does not take are kept like finished TLS records. */
-static enum ph_io write_frames(struct ph_conn *conn)
+static enum ph_io write_frames(struct ph_conn *conn, struct ph_buf *out)
 {
-    struct ph_buf frames = PH_BUF(SIZE_MAX);
-    ph_link_frame_output(conn, &frames);
-    count_sent(conn, conn->worker->out.len);
-    ph_buf_clear(&conn->worker->out);
+    struct ph_buf *frames = &conn->worker->frames;
+    ph_link_frame_output(conn, ph_buf_view(out), frames);
+    count_sent(conn, out->len);
     size_t at = 0;
     enum ph_io result = conn->out_left != NULL ? write_left(conn) : PH_IO_OK;
     if (result == PH_IO_OK) {
-        result = send_some(conn, ph_buf_view(&frames), &at);
+        result = send_some(conn, ph_buf_view(frames), &at);
     }
     if (result == PH_IO_AGAIN) {
-        keep_rest(conn, ph_bytes_from(ph_buf_view(&frames), at));
+        keep_rest(conn, ph_bytes_from(ph_buf_view(frames), at));
         conn->out_left_encrypted = conn->out_left_len;
     }
-    ph_buf_fini(&frames);
+    ph_buf_clear(frames);
+    ph_buf_clear(out);
     return result;
 }
 
 enum ph_io ph_io_flush(struct ph_conn *conn)
 {
-    if (ph_link_is_framed(conn)) {
-        return write_frames(conn);
-    }
     struct ph_buf *out = conn->compress == NULL ? &conn->worker->out : ph_compress_deflate(conn);
+    if (ph_link_is_active(conn)) {
+        return write_frames(conn, out);
+    }
     const struct ph_bytes text = ph_buf_view(out);
     enum ph_io result = conn->out_left != NULL ? write_left(conn) : PH_IO_OK;
     size_t at = 0;

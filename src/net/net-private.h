@@ -45,8 +45,9 @@ struct ph_tls_batch;
 struct ph_worker {
     struct ph_pool *pool;
     struct ph_buf out;
-    size_t sent; /* bytes of output during this event */
-    uint8_t *in; /* PH_CONN_INPUT_MAX + PH_CONN_READ_BYTES */
+    struct ph_buf frames; /* the output, as the front process gets it */
+    size_t sent;          /* bytes of output during this event */
+    uint8_t *in;          /* PH_CONN_INPUT_MAX + PH_CONN_READ_BYTES */
     size_t in_at;
     size_t in_len; /* end of the data, from the start of `in` */
     bool is_dry;   /* a read would find nothing now, as far as we know without asking */
@@ -244,7 +245,8 @@ enum ph_turn {
     PH_TURN_GO_ON,
     PH_TURN_WAIT_INPUT,
     PH_TURN_WAIT_OUTPUT,
-    PH_TURN_YIELD, /* there is more to do, but others have waited long enough */
+    PH_TURN_WAIT_HANG_UP, /* of the front process */
+    PH_TURN_YIELD,        /* there is more to do, but others have waited long enough */
     PH_TURN_PARK,
     PH_TURN_FINISH,
 };

@@ -77,7 +77,7 @@ void ph_pool_pause_below(const struct ph_rand *rand, uint32_t bound_us)
 static void *worker_main(void *arg)
 {
     struct ph_pool *pool = arg;
-    struct ph_worker worker = {.pool = pool, .out = PH_BUF(PH_CONN_OUTPUT_MAX)};
+    struct ph_worker worker = {.pool = pool, .out = PH_BUF(PH_CONN_OUTPUT_MAX), .frames = PH_BUF(SIZE_MAX)};
     worker.in = ph_alloc((size_t)PH_CONN_INPUT_MAX + PH_CONN_READ_BYTES);
     ph_arena_init(&worker.arena, ARENA_BYTES);
     worker.shard = ph_metrics_shard_new(pool->metrics);
@@ -90,6 +90,7 @@ static void *worker_main(void *arg)
         atomic_fetch_sub_explicit(&pool->busy, 1, memory_order_relaxed);
         if (worker.out.cap > PH_CONN_OUTPUT_KEPT) {
             ph_buf_fini(&worker.out); /* one great answer is no reason to keep a megabyte a thread */
+            ph_buf_fini(&worker.frames);
             ph_tls_batch_free(&worker.tls_batch);
         }
     }
@@ -97,6 +98,7 @@ static void *worker_main(void *arg)
     ph_compress_worker_fini(&worker);
     ph_tls_batch_free(&worker.tls_batch);
     ph_buf_fini(&worker.out);
+    ph_buf_fini(&worker.frames);
     ph_arena_fini(&worker.arena);
     free(worker.in);
     return NULL;

@@ -300,10 +300,7 @@ static enum ph_turn turn_resume(struct ph_conn *conn)
 
 static enum ph_turn turn_close(struct ph_conn *conn)
 {
-    enum ph_turn turn = ph_conn_flush(conn);
-    if (turn == PH_TURN_GO_ON && ph_link_is_active(conn)) {
-        turn = ph_link_turn_close(conn);
-    }
+    enum ph_turn turn = ph_link_is_active(conn) ? ph_link_turn_close(conn) : ph_conn_flush(conn);
     if (turn != PH_TURN_GO_ON) {
         return turn;
     }

@@ -7,6 +7,7 @@ import socket
 import pytest
 from conftest import SETTINGS, USER, Store
 
+from support.problems import assert_reported
 from support.process import until
 
 MESSAGE = b"Subject: x\r\n\r\nx\r\n"
@@ -60,6 +61,7 @@ def test_another_port_is_blocked_and_each_refusal_names_the_remedy(peers):
     with relaying(peers[0]) as server:
         server.cli("route", "add", "@example.com", hop)
         start(server)
+        assert_reported(server, "route-port", "@example.com")
         send(server, "bo@example.com")
         until(lambda: "sandbox.connect_ports" in server.cli("queue", "list", "--json").stdout.decode())
         peers[1].setblocking(False)

@@ -174,8 +174,11 @@ def test_it_ends_with_a_killed_server(server):
 def test_a_server_that_cannot_start_a_front_exits_with_an_error(server):
     front = front_pid(server)
     os.kill(int(status(front)["PPid"][0]), signal.SIGKILL)
+    problems.assert_reported(server, "front-starter")
     logged_in(server).logout()
     os.kill(front, signal.SIGKILL)
+    problems.assert_reported(server, "front-down")
+    assert server.cli("health", check=False).returncode != 0
     assert server.process.wait(60) == 69
     server.process = None
     assert "posthouse-start has ended" in server.events("failed")[0]["reason"]
@@ -192,6 +195,53 @@ def test_commands_sent_with_the_login_are_not_lost(server, is_tls):
         replies = client.makefile("rb").read()
     assert message in replies
     assert b"\r\ne OK" in replies
+
+
+def slow_reader(server, size):
+    """Returns a TLS session that has asked for a message of SIZE bytes, which fits the buffers between the core and the client."""
+    server.deliver(b"Subject: large\r\n\r\n" + b"12345678\r\n" * (size // 10), USER)
+    client = socket.socket()
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+    client.settimeout(30)
+    client.connect(server.address("imap", "implicit"))
+    client = context(server).wrap_socket(client)
+    client.sendall(b"a LOGIN %s %s\r\nb SELECT INBOX\r\nc FETCH 1 BODY.PEEK[]\r\n" % (USER.encode(), PASSWORD.encode()))
+    replies = client.makefile("rb")
+    while not replies.readline().startswith(b"* 1 FETCH"):
+        pass
+    return client, replies
+
+
+@with_sanitizers
+def test_a_stop_waits_for_the_answer_that_the_front_holds(server):
+    client, replies = slow_reader(server, 260000)
+    with client, replies:
+        server.process.send_signal(signal.SIGTERM)
+        time.sleep(3)  # longer than a client gets for a last line
+        rest = replies.read()
+    assert b"\r\nc OK" in rest
+    assert rest.splitlines()[-1].startswith(b"* BYE")
+    server.stop()
+
+
+@with_sanitizers
+@pytest.mark.parametrize("last", [b"", b"d LOGOUT\r\n"])
+def test_a_client_that_half_closes_gets_every_reply(server, last):
+    client, replies = slow_reader(server, 260000)
+    with client, replies:
+        client.sendall(last)
+        socket.socket.shutdown(client, socket.SHUT_WR)  # SSLSocket.shutdown would drop the TLS state
+        time.sleep(0.5)
+        rest = replies.read()
+    assert b"\r\nc OK" in rest
+    assert (b"\r\nd OK" in rest) == bool(last)
+
+
+@with_sanitizers
+def test_close_notify_is_answered(server):
+    with context(server).wrap_socket(socket.create_connection(server.address("pop3", "implicit"), timeout=30)) as client:
+        assert client.recv(1000).startswith(b"+OK")
+        assert client.unwrap().recv(1) == b""
 
 
 def test_everything_works_when_a_forbidden_call_would_kill_it():

@@ -15,7 +15,6 @@
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/uses.h"
-#include "net/ports.h"
 #include "outbound/route/hop.h"
 
 static const char *text_of(const struct ph_rule_job *job, struct ph_bytes text)
@@ -365,10 +364,7 @@ static int parse_hop(const struct ph_rule_job *job, struct ph_bytes text, struct
 {
     struct ph_hop hop;
     int result = ph_hop_parse(text, &hop, job->err);
-    if (result == PH_OK && hop.kind != PH_HOP_DEFAULT && hop.path[0] == '\0' &&
-        ph_port_check(hop.endpoint.port, job->err) != PH_OK) {
-        result = PH_EINVALID;
-    }
+    result = result == PH_OK ? ph_hop_check_port(&hop, job->err) : result;
     if (result == PH_OK) {
         rule->value = ph_bytes_str(ph_hop_format(&hop, ph_arena_alloc(job->arena, PH_HOP_TEXT_MAX)));
     }

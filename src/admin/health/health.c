@@ -94,7 +94,7 @@ static void add_reported(const struct ph_log *log, struct ph_health_finding *fin
         const char *component = ph_problem_kinds[problems[i].id].component;
         for (unsigned k = 0; component != NULL && k < count; k++) {
             if (findings[k].status == PH_HEALTHY && strcmp(findings[k].component, component) == 0) {
-                findings[k].status = PH_DEGRADED;
+                findings[k].status = problems[i].id == PH_PROBLEM_FRONT_DOWN ? PH_UNHEALTHY : PH_DEGRADED;
                 (void)snprintf(findings[k].cause, sizeof findings[k].cause, "%s", problems[i].text);
             }
         }

@@ -9,6 +9,8 @@
 #include "admin/problems/survey.h"
 #include "base/json.h"
 #include "base/periodic.h"
+#include "delivery/policy/rules.h"
+#include "outbound/route/hop.h"
 #include "outbound/runner.h"
 
 static const uint64_t HOUR_US = UINT64_C(3600) * 1000 * 1000;
@@ -125,6 +127,26 @@ static void check_jobs(struct ph_survey *survey, bool is_store_down)
     free(jobs);
 }
 
+static void check_route_ports(struct ph_survey *survey)
+{
+    struct ph_arena *arena = &survey->op->arena;
+    const struct ph_admin *admin = survey->op->admin;
+    for (const struct ph_rule *rule =
+             admin->runner == NULL ? NULL : ph_rules_of(admin->accounts, PH_RULE_ROUTE, PH_BYTES(""), arena);
+         rule != NULL; rule = rule->next) {
+        struct ph_hop hop;
+        if (ph_hop_parse(rule->value, &hop, NULL) == PH_OK && ph_hop_check_port(&hop, NULL) != PH_OK) {
+            const char *pattern = ph_arena_strdup(arena, rule->subject);
+            ph_survey_add(survey,
+                          (struct ph_problem){
+                              PH_PROBLEM_ROUTE_PORT,
+                              ph_arena_printf(arena, "the route %s uses port %u, which the sandbox blocks",
+                                              pattern, hop.endpoint.port),
+                              pattern});
+        }
+    }
+}
+
 void ph_survey_server(struct ph_survey *survey)
 {
     struct ph_runner *runner = survey->op->admin->runner;
@@ -132,6 +154,7 @@ void ph_survey_server(struct ph_survey *survey)
     check_held_mail(survey);
     check_disk_holders(survey);
     check_jobs(survey, is_store_down);
+    check_route_ports(survey);
     if (runner != NULL && ph_runner_is_hold_full(runner)) {
         ph_survey_add(survey,
                       (struct ph_problem){

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/problems.h"
 #include "net/front/descriptors.h"
 
 enum { REQUEST_FD = 4, PROGRAM_FD = 5, STARTER_WAIT_MS = 20000, THREADS_MAX = 64 };
@@ -161,6 +162,17 @@ static void stop_front(void *ctx, struct ph_error *out_how)
     }
 }
 
+static void check_starter(void *ctx)
+{
+    const struct ph_server_front *front = ctx;
+    if (poll(&(struct pollfd){.fd = front->starter_fd}, 1, 0) == 1) {
+        ph_problem_raise(
+            front->log,
+            &(struct ph_problem){PH_PROBLEM_FRONT_STARTER,
+                                 "posthouse-start has ended, so a failed front process cannot be replaced"});
+    }
+}
+
 /* Only root can choose a user. */
 static int choose_user(const char *name, const struct ph_privileges *server, struct ph_privileges *out_user,
                        struct ph_error *err)
@@ -174,8 +186,10 @@ static int choose_user(const char *name, const struct ph_privileges *server, str
     }
     if (getpwnam_r(name[0] != '\0' ? name : PH_FRONT_PROGRAM, &entry, space, sizeof space, &found) == 0 &&
         found != NULL) {
-        *out_user =
-            (struct ph_privileges){.has_user = entry.pw_uid != 0, .uid = entry.pw_uid, .gid = entry.pw_gid};
+        *out_user = (struct ph_privileges){.has_user = true, .uid = entry.pw_uid, .gid = entry.pw_gid};
+    }
+    if (found != NULL && entry.pw_uid == 0) {
+        return ph_fail(err, PH_EINVALID, "sandbox.front_user: the front process must not be root");
     }
     return found != NULL || name[0] == '\0'
                ? PH_OK
@@ -265,7 +279,8 @@ int ph_server_front_open(struct ph_server_front *front, const struct ph_config *
     int result = choose_user(config->root->sandbox.front_user, privileges, &launch.user, err);
     result = result == PH_OK ? fork_starter(front, &launch, err) : result;
     ph_array_fini(&launch.environment);
-    const struct ph_front_options options = {ph_front_readers, start_front, stop_front, front, log};
+    const struct ph_front_options options = {ph_front_readers, start_front, stop_front, front, log,
+                                             check_starter};
     return result == PH_OK ? ph_front_new(&options, &front->front, err) : result;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A whole server, with the fuzzer as its front process. The first byte selects a listener. The rest is frames, separated by FE FE: a type,
- * a number and a payload. Type 0 sends the payload as it is, which is what a session gets after a login with TLS.
+ * a number and a payload. Type 0 sends the payload without a frame, as the front does after a login with TLS.
  *
  * This file replaces app/server/front.c, so no process is started. The user is a@example.org, with the password "secret".
  */
@@ -179,16 +179,24 @@ static int connect_to(unsigned listener, int client_fd)
     return fds[1];
 }
 
-/* Returns false at the end of what FD sends. */
-static bool discard(int fd, int timeout_ms)
+/* Discards what the core has sent, and keeps only an incomplete frame in UNREAD. Returns false once the core is done. */
+static bool discard(int fd, struct ph_buf *unread, int timeout_ms)
 {
-    static uint8_t ignored[64 * 1024];
-    return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, timeout_ms) == 0 ||
-           recv(fd, ignored, sizeof ignored, 0) > 0;
+    enum { READ_BYTES = 64 * 1024 };
+    if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, timeout_ms) == 0) {
+        return true;
+    }
+    const ssize_t got = recv(fd, ph_buf_reserve(unread, READ_BYTES), READ_BYTES, 0);
+    unread->len += got > 0 ? (size_t)got : 0;
+    struct ph_frame frame = {0};
+    for (int len; (len = ph_frame_take(ph_buf_view(unread), SIZE_MAX, &frame)) > 0;) {
+        ph_buf_consume(unread, (size_t)len);
+    }
+    return got > 0 && frame.type != PH_FRAME_END;
 }
 
 /* Like an honest front, it waits for the core's reply after a frame that pauses, but not for long. */
-static void send_piece(int stream_fd, struct ph_bytes piece)
+static bool send_piece(int stream_fd, struct ph_bytes piece, struct ph_buf *unread)
 {
     enum { REPLY_MS = 20 };
     struct ph_buf frame = PH_BUF(SIZE_MAX);
@@ -199,8 +207,8 @@ static void send_piece(int stream_fd, struct ph_bytes piece)
     }
     (void)send(stream_fd, frame.ptr, frame.len, MSG_NOSIGNAL);
     ph_buf_fini(&frame);
-    (void)discard(stream_fd,
-                  piece.ptr[0] != PH_FRAME_NONE && piece.ptr[1] == PH_READING_PAUSES ? REPLY_MS : 0);
+    return discard(stream_fd, unread,
+                   piece.ptr[0] != PH_FRAME_NONE && piece.ptr[1] == PH_READING_PAUSES ? REPLY_MS : 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -214,21 +222,22 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const int client_fd = socket(AF_UNIX, SOCK_STREAM, 0);
     const int stream_fd = connect_to(data[0] % LISTENERS, client_fd);
     shutdown(client_fd, SHUT_WR);
-    (void)discard(stream_fd, -1);
-    for (struct ph_bytes rest = ph_bytes_of(data + 1, size - 1); rest.len > 0;) {
+    struct ph_buf unread = PH_BUF(SIZE_MAX);
+    bool is_open = discard(stream_fd, &unread, -1);
+    for (struct ph_bytes rest = ph_bytes_of(data + 1, size - 1); is_open && rest.len > 0;) {
         const uint8_t *end = memmem(rest.ptr, rest.len, "\xfe\xfe", 2);
         const struct ph_bytes piece = ph_bytes_first(rest, end == NULL ? rest.len : (size_t)(end - rest.ptr));
-        if (piece.len >= 2) {
-            send_piece(stream_fd, piece);
-        }
+        is_open = piece.len < 2 || send_piece(stream_fd, piece, &unread);
         rest = ph_bytes_from(rest, piece.len + 2);
     }
     shutdown(stream_fd, SHUT_WR);
-    while (discard(stream_fd, -1)) {
+    while (is_open) {
+        is_open = discard(stream_fd, &unread, -1);
     }
     close(stream_fd);
-    while (discard(client_fd, -1)) {
+    for (uint8_t ignored[4096]; recv(client_fd, ignored, sizeof ignored, 0) > 0;) {
     }
     close(client_fd);
+    ph_buf_fini(&unread);
     return 0;
 }

@@ -33,22 +33,28 @@ void ph_frame_put(struct ph_buf *out, enum ph_frame_type type, uint32_t number, 
     ph_frame_end(out, start);
 }
 
-int ph_frame_take(struct ph_bytes input, size_t max, struct ph_frame *out_frame)
+struct ph_frame ph_frame_header(const uint8_t *input)
 {
     struct header header;
-    if (input.len < sizeof header) {
+    memcpy(&header, input, sizeof header);
+    return (struct ph_frame){header.type, header.number, {NULL, header.len}};
+}
+
+int ph_frame_take(struct ph_bytes input, size_t max, struct ph_frame *out_frame)
+{
+    if (input.len < PH_FRAME_HEADER_BYTES) {
         return 0;
     }
-    memcpy(&header, input.ptr, sizeof header);
-    if (header.len > max || header.len > INT32_MAX - sizeof header) {
+    struct ph_frame frame = ph_frame_header(input.ptr);
+    if (frame.payload.len > max || frame.payload.len > INT32_MAX - PH_FRAME_HEADER_BYTES) {
         return PH_ELIMIT;
     }
-    if (input.len - sizeof header < header.len) {
+    if (input.len - PH_FRAME_HEADER_BYTES < frame.payload.len) {
         return 0;
     }
-    *out_frame =
-        (struct ph_frame){header.type, header.number, ph_bytes_of(input.ptr + sizeof header, header.len)};
-    return (int)(sizeof header + header.len);
+    frame.payload.ptr = input.ptr + PH_FRAME_HEADER_BYTES;
+    *out_frame = frame;
+    return (int)(PH_FRAME_HEADER_BYTES + frame.payload.len);
 }
 
 static const struct ph_field proxy_fields[] = {

@@ -21,10 +21,11 @@ enum ph_frame_type {
     PH_FRAME_READ_PROXY, /* answered by PROXY */
     PH_FRAME_START_TLS,  /* drop the input and do the handshake; answered by TLS */
     PH_FRAME_READ,       /* the number is the mode; answered by REQUESTs, up to one that pauses */
-    PH_FRAME_RELAY,      /* no more frames: both directions carry the session's bytes */
+    PH_FRAME_RELAY,      /* from now on, send the client's bytes without frames */
     PH_FRAME_GIVE_BACK,  /* leave the socket to the core; answered by UNREAD */
+    PH_FRAME_END,        /* at any time: write the output, and close the stream */
 
-    /* A connection, to the core. */
+    /* A connection, to the core. The front shuts down its direction when the client sends no more. */
     PH_FRAME_PROXY,   /* struct ph_front_proxy */
     PH_FRAME_TLS,     /* struct ph_front_tls */
     PH_FRAME_REQUEST, /* the reader's form; the number is the consumed length << 2 | enum ph_reading */
@@ -58,6 +59,8 @@ struct ph_frame {
 size_t ph_frame_begin(struct ph_buf *out, enum ph_frame_type type, uint32_t number);
 void ph_frame_end(struct ph_buf *out, size_t start);
 void ph_frame_put(struct ph_buf *out, enum ph_frame_type type, uint32_t number, struct ph_bytes payload);
+/* Reads only a header, of which INPUT has all the bytes. The payload gets its length, and no ptr. */
+struct ph_frame ph_frame_header(const uint8_t *input);
 /* Returns the length of the frame at the start of INPUT, or 0 if it is incomplete. PH_ELIMIT: its payload is longer than MAX. */
 int ph_frame_take(struct ph_bytes input, size_t max, struct ph_frame *out_frame) PH_MUST_USE;
 

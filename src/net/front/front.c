@@ -10,6 +10,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 #include "net/front/descriptors.h"
 #include "net/front/frame.h"
@@ -17,6 +18,7 @@
 
 enum {
     SILENCES_MAX = 10, /* counted, not timed: a paused machine must not look like a hanging front */
+    SILENCES_UNTIL_DOWN = 3,
     STARTS_MAX = 10,
     RESTART_PAUSE_MS = 1000,
     SETTINGS_PART_BYTES = 32 * 1024,
@@ -56,12 +58,20 @@ static void set_control(struct ph_front *front, int fd, bool is_running)
     pthread_mutex_unlock(&front->lock);
 }
 
+static void report_down(const struct ph_front *front, const char *text)
+{
+    ph_problem_raise(front->options.log, &(struct ph_problem){PH_PROBLEM_FRONT_DOWN, text});
+}
+
 static bool await_event(const struct ph_front *front, short event)
 {
     struct pollfd wait = {.fd = front->control_fd, .events = event};
     for (unsigned silences = 0; silences < SILENCES_MAX && !front->is_ending; silences++) {
         if (poll(&wait, 1, PH_FRONT_ALIVE_MS) > 0) {
             return true;
+        }
+        if (silences + 1 == SILENCES_UNTIL_DOWN) {
+            report_down(front, "the front process does not respond");
         }
     }
     return false;
@@ -163,7 +173,14 @@ static const char *await_report(const struct ph_front *front)
     if (ph_frame_take(ph_bytes_of(packet, (size_t)len), 0, &frame) != len || frame.type != PH_FRAME_ALIVE) {
         return "sent an invalid message and ";
     }
-    return frame.number == PH_FRONT_VERSION ? NULL : "has another version and ";
+    if (frame.number != PH_FRONT_VERSION) {
+        return "has another version and ";
+    }
+    ph_problem_clear(front->options.log, PH_PROBLEM_FRONT_DOWN, NULL);
+    if (front->options.check != NULL) {
+        front->options.check(front->options.ctx);
+    }
+    return NULL;
 }
 
 static int retire(struct ph_front *front, const char *fault, struct ph_error *err)
@@ -219,6 +236,9 @@ static void supervise(void *arg)
         front->started_us = ph_now_us();
         result = launch(front, err);
         result = result == PH_OK ? configure(front, err) : result;
+        if (result != PH_OK) {
+            report_down(front, err->text);
+        }
     }
     front->has_given_up = true;
     ph_pool_stop(front->pool);

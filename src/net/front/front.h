@@ -22,6 +22,7 @@ struct ph_front_options {
     void (*stop)(void *ctx, struct ph_error *out_how);
     void *ctx;
     const struct ph_log *log;
+    void (*check)(void *ctx); /* called every few seconds while the process runs; may be NULL */
 };
 
 /* Starts the first process, and does not wait for it. */

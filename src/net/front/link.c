@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <openssl/ssl.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -63,16 +64,17 @@ void ph_link_free(struct ph_conn *conn)
 
 /* ---- Frames ---- */
 
-void ph_link_frame_output(struct ph_conn *conn, struct ph_buf *out)
+void ph_link_frame_output(struct ph_conn *conn, struct ph_bytes output, struct ph_buf *frames)
 {
     struct ph_front_link *link = conn->front;
-    if (conn->worker->out.len > 0) {
-        ph_frame_put(out, PH_FRAME_OUTPUT, 0, ph_buf_view(&conn->worker->out));
+    (void)ph_buf_reserve(frames, output.len + ((size_t)2 * PH_FRAME_HEADER_BYTES));
+    if (output.len > 0) {
+        ph_frame_put(frames, PH_FRAME_OUTPUT, 0, output);
     }
     if (link->instruction != PH_FRAME_NONE) {
-        ph_frame_put(out, link->instruction, link->mode, PH_BYTES(""));
+        ph_frame_put(frames, link->instruction, link->mode, PH_BYTES(""));
     }
-    link->is_framed = link->instruction != PH_FRAME_RELAY;
+    link->is_framed = link->is_framed && link->instruction != PH_FRAME_RELAY;
     link->instruction = PH_FRAME_NONE;
 }
 
@@ -285,7 +287,11 @@ enum ph_turn ph_link_turn_close(struct ph_conn *conn)
         link->is_closing = true;
         link->has_unread_input = worker->in_at < worker->in_len;
         worker->in_at = worker->in_len = 0;
-        shutdown(conn->pollable.fd, SHUT_WR);
+        link->instruction = PH_FRAME_END;
+    }
+    const enum ph_turn turn = ph_conn_flush(conn);
+    if (turn != PH_TURN_GO_ON) {
+        return turn;
     }
     conn->is_drained = false;
     for (unsigned i = 0; i < DISCARDS_MAX; i++) {
@@ -294,6 +300,10 @@ enum ph_turn ph_link_turn_close(struct ph_conn *conn)
             return PH_TURN_WAIT_INPUT;
         }
         if (got <= 0) {
+            /* The end of its input alone only says that the client has stopped sending. */
+            if (poll(&(struct pollfd){.fd = conn->pollable.fd}, 1, 0) != 1) {
+                return PH_TURN_WAIT_HANG_UP;
+            }
             take_socket(conn);
             return PH_TURN_GO_ON;
         }

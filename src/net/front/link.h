@@ -3,7 +3,7 @@
  * The core's end of a connection that the front process serves. The connection's descriptor is the stream to the front
  * (net/front/frame.h). The core keeps the client's socket too, so that it can always end the connection.
  *
- * After a login the stream carries the session's bytes. Without TLS the core takes the socket back instead, and it always does so to close it.
+ * After a login the front sends the client's bytes without frames. Without TLS the core takes the socket back instead, and it always does so to close it.
  *
  * Threads: the connection's owner. `client_fd` changes only under the list lock.
  */
@@ -14,8 +14,8 @@
 #include "net/net-private.h"
 
 struct ph_front_link {
-    int client_fd; /* -1: taken back */
-    bool is_framed;
+    int client_fd;                  /* -1: taken back */
+    bool is_framed;                 /* what the front sends */
     bool is_paused;                 /* the front waits for an instruction */
     bool is_incomplete;             /* the front holds the start of a request */
     bool is_closing;                /* the front has been told */
@@ -44,15 +44,15 @@ void ph_link_attach(struct ph_conn *conn, int stream_fd);
 /* After the connection has left the pool's list. */
 void ph_link_free(struct ph_conn *conn);
 
-/* Appends the worker's output and the pending instruction to OUT as frames. */
-void ph_link_frame_output(struct ph_conn *conn, struct ph_buf *out);
+/* Appends OUTPUT and the pending instruction to FRAMES. */
+void ph_link_frame_output(struct ph_conn *conn, struct ph_bytes output, struct ph_buf *frames);
 
 /* The turns that replace those of net/turn.c while the link is framed. */
 enum ph_turn ph_link_turn_proxy(struct ph_conn *conn);
 enum ph_turn ph_link_turn_handshake(struct ph_conn *conn);
 enum ph_turn ph_link_turn_input(struct ph_conn *conn);
 enum ph_turn ph_link_turn_take_back(struct ph_conn *conn);
-/* Waits until the front has written everything. After PH_TURN_GO_ON the socket is the core's. */
+/* Sends the last output, and waits until the front has written it. After PH_TURN_GO_ON the socket is the core's. */
 enum ph_turn ph_link_turn_close(struct ph_conn *conn);
 
 #endif

@@ -52,6 +52,7 @@ struct relay {
     struct ph_front_tls *report; /* during a step of the handshake */
     struct relay *next_ended;
     enum phase phase;
+    size_t output_left; /* of the OUTPUT frame that is arriving */
     unsigned mode;
     bool needs_input;    /* the reader has seen all of client.in */
     bool tls_must_write; /* OpenSSL waits for the socket to take its output */
@@ -313,15 +314,27 @@ static void serve_client(struct relay *relay)
 
 /* ---- From the core to the client ---- */
 
+/* The core closes the client's socket. It waits for the client first if it receives anything now. */
+static void leave(struct relay *relay)
+{
+    if (relay->ssl != NULL && relay->phase != HANDSHAKE) {
+        (void)SSL_shutdown(relay->ssl);
+    }
+    if (relay->client.in.len > 0 && !relay->has_told_end) {
+        ph_frame_put(&relay->core.out, PH_FRAME_UNREAD, 0, PH_BYTES(""));
+    }
+    relay->phase = LEAVING;
+}
+
 static void obey(struct relay *relay, const struct ph_frame *frame)
 {
     struct side *client = &relay->client;
-    if (frame->type == PH_FRAME_OUTPUT) {
-        write_client(relay, frame->payload);
-        return;
-    }
     const bool is_in_clear = relay->ssl == NULL;
-    if (relay->phase == PAUSED && frame->type == PH_FRAME_READ) {
+    if (frame->type == PH_FRAME_OUTPUT) {
+        relay->output_left = frame->payload.len;
+    } else if (frame->type == PH_FRAME_END) {
+        leave(relay);
+    } else if (relay->phase == PAUSED && frame->type == PH_FRAME_READ) {
         relay->mode = frame->number;
         relay->needs_input = false;
         relay->phase = READING;
@@ -346,28 +359,20 @@ static size_t take_from_core(struct relay *relay, struct ph_bytes input)
 {
     size_t at = 0;
     while (at < input.len && relay->client.out.len == 0 && relay->phase < LEAVING) {
-        struct ph_frame frame = {PH_FRAME_OUTPUT, 0, ph_bytes_from(input, at)};
-        const int len = relay->phase == RELAYING ? (int)frame.payload.len
-                                                 : ph_frame_take(frame.payload, SIZE_MAX, &frame);
-        if (len <= 0) {
+        if (relay->output_left > 0) {
+            const struct ph_bytes output = ph_bytes_first(ph_bytes_from(input, at), relay->output_left);
+            write_client(relay, output);
+            relay->output_left -= output.len;
+            at += output.len;
+        } else if (input.len - at >= PH_FRAME_HEADER_BYTES) {
+            const struct ph_frame frame = ph_frame_header(input.ptr + at);
+            obey(relay, &frame);
+            at += PH_FRAME_HEADER_BYTES;
+        } else {
             break;
         }
-        obey(relay, &frame);
-        at += (size_t)len;
     }
     return at;
-}
-
-/* The core closes the client's socket. It waits for the client first if it receives anything now. */
-static void leave(struct relay *relay)
-{
-    if (relay->ssl != NULL && relay->phase != HANDSHAKE) {
-        (void)SSL_shutdown(relay->ssl);
-    }
-    if (relay->client.in.len > 0 && !relay->has_told_end) {
-        ph_frame_put(&relay->core.out, PH_FRAME_UNREAD, 0, PH_BYTES(""));
-    }
-    relay->phase = LEAVING;
 }
 
 static bool may_serve_core(const struct relay *relay)
@@ -389,7 +394,7 @@ static void serve_core(struct relay *relay)
         }
     }
     if (may_serve_core(relay) && core->is_at_end) {
-        leave(relay);
+        relay->phase = ENDED;
     }
 }
 

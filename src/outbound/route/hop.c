@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "net/ports.h"
+
 enum { SMTP_PORT = 25, LMTP_PORT = 24 };
 
 static bool skip(struct ph_bytes *text, struct ph_bytes prefix)
@@ -95,4 +97,13 @@ const char *ph_hop_format(const struct ph_hop *hop, char out[PH_HOP_TEXT_MAX])
                  is_ipv6 ? "[" : "", hop->endpoint.host, is_ipv6 ? "]" : "", hop->endpoint.port);
     }
     return out;
+}
+
+int ph_hop_check_port(const struct ph_hop *hop, struct ph_error *err)
+{
+    struct ph_error blocked = {0};
+    const bool has_port = hop->kind != PH_HOP_DEFAULT && hop->path[0] == '\0';
+    return has_port && ph_port_check(hop->endpoint.port, &blocked) != PH_OK
+               ? ph_fail(err, PH_EINVALID, "%s", blocked.text)
+               : PH_OK;
 }

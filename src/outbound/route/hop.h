@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The next hop of a stored route, and its written forms. All functions are pure. */
+/* The next hop of a stored route, and its written forms. Threads: any. */
 #ifndef PH_OUTBOUND_ROUTE_HOP_H
 #define PH_OUTBOUND_ROUTE_HOP_H
 
@@ -25,6 +25,9 @@ struct ph_hop {
 /* Parses "smtp:HOST[:PORT]", "lmtp:HOST[:PORT]", "lmtp:unix:PATH" or "default", and Postfix's "smtp:[HOST]:PORT" and
  * "lmtp:inet:HOST:PORT". An IPv6 address is in brackets. The default ports are 25 and 24. Returns PH_OK or PH_EINVALID. */
 int ph_hop_parse(struct ph_bytes text, struct ph_hop *out, struct ph_error *err) PH_MUST_USE;
+
+/* PH_EINVALID if the sandbox of this process blocks the port. */
+int ph_hop_check_port(const struct ph_hop *hop, struct ph_error *err) PH_MUST_USE;
 
 /* Writes the stored form, which always has the port, and returns OUT. */
 const char *ph_hop_format(const struct ph_hop *hop, char out[PH_HOP_TEXT_MAX]);

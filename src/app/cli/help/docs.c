@@ -78,6 +78,7 @@ static void describe_value(const struct ph_config_key *key, char *out, size_t si
         [PH_CONFIG_KIND_CONTACT] = "URI",
         [PH_CONFIG_KIND_MILTER] = "address",
         [PH_CONFIG_KIND_INTAKE] = "protocol",
+        [PH_CONFIG_KIND_PORT] = "port",
         [PH_CONFIG_KIND_SERVICE] = "URL",
         [PH_CONFIG_KIND_BLOCKLIST] = "DNS zone",
         [PH_CONFIG_KIND_FIELD] = "header name",
