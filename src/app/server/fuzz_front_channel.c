@@ -8,7 +8,6 @@
 #include <assert.h>
 #include <ftw.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -17,8 +16,7 @@
 
 #include "acme/x509.h"
 #include "app/cli/cli.h"
-#include "app/server/front.h"
-#include "app/server/signals.h"
+#include "app/server/server.h"
 #include "base/thread.h"
 #include "net/front/descriptors.h"
 #include "net/front/frame.h"
@@ -37,6 +35,7 @@ enum { LISTENERS = sizeof listeners / sizeof listeners[0] };
 static char directory[] = "/tmp/posthouse-fuzz-XXXXXX";
 static char config_path[sizeof directory + 16];
 static struct ph_thread server;
+static struct ph_server *_Atomic running;
 static _Atomic int control_fd = -1;
 
 static void report_alive(void)
@@ -69,6 +68,7 @@ int ph_server_front_open(struct ph_server_front *front, const struct ph_config *
 {
     (void)config;
     (void)privileges;
+    running = (struct ph_server *)(void *)((char *)front - offsetof(struct ph_server, front));
     return ph_front_new(&(struct ph_front_options){ph_front_readers, start_front, stop_front, NULL, log},
                         &front->front, err);
 }
@@ -140,7 +140,7 @@ static int remove_file(const char *path, const struct stat *status, int type, st
 
 static void stop_server(void)
 {
-    kill(getpid(), SIGTERM);
+    ph_pool_stop(running->pool);
     ph_thread_join(&server);
     (void)nftw(directory, remove_file, 8, FTW_DEPTH | FTW_PHYS);
 }
@@ -154,7 +154,6 @@ static void start_server(void)
     write_config();
     run_command(ph_cli_operation, (const char *[]){"domain", "add", "example.org"}, 3);
     run_command(ph_cli_operation, (const char *[]){"user", "add", "a@example.org", "--password-stdin"}, 4);
-    ph_signals_block();
     assert(ph_thread_start(&server, "server", serve, NULL, NULL) == PH_OK);
     atexit(stop_server);
 }
