@@ -36,11 +36,11 @@ def ca(tmp_path):
     return root_ca(tmp_path / "ca")
 
 
-@pytest.fixture
-def serve():
+@pytest.fixture(params=[False, True], ids=["one process", "front"])
+def serve(request):
     with contextlib.ExitStack() as stack:
         yield lambda listeners, **settings: stack.enter_context(
-            Store({**SETTINGS, "sandbox": {"seccomp": "kill"}, **settings}, listeners)
+            Store({**SETTINGS, "sandbox": {"seccomp": "kill", "front_process": request.param}, **settings}, listeners)
         )
 
 
@@ -69,7 +69,7 @@ def verdict(server, protocol, holder, version=ssl.TLSVersion.TLSv1_3):
     """Returns "ok", or the reason in the log."""
     before = len(server.events("client-certificate"))
     is_served = visit(server, protocol, context_of(server, holder, version)) is not None
-    [event] = server.events("client-certificate")[before:]
+    [event] = until(lambda: server.events("client-certificate")[before:])
     assert event["result"] == ("ok" if is_served else "denied") and event["protocol"] == protocol
     return event.get("reason", "ok")
 
