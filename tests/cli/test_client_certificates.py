@@ -124,7 +124,7 @@ def test_neither_resumption_nor_sni_avoids_the_rule(serve, ca, tmp_path, version
         for protocol in LIBRARIES:
             for session in (sessions[protocol], visit(server, "pop3", context, name=name)[0]):
                 assert visit(server, protocol, context, session, name) is None
-                assert server.events("client-certificate")[-1]["reason"] == "certificate revoked"
+                until(lambda: server.events("client-certificate")[-1].get("reason") == "certificate revoked")
 
 
 def test_intermediate_cas(serve, ca):
