@@ -141,7 +141,9 @@ static void check_command(const struct ph_imap_command *command, ph_imap_parser 
         check_metadata(&command->metadata);
     } else if (parse == ph_imap_parse_login) {
         (void)(touch(command->login.user) + touch(command->login.password));
-    } else if (parse == ph_imap_parse_id || parse == ph_imap_parse_enable) {
+    } else if (parse == ph_imap_parse_id) {
+        (void)(touch(command->id.name) + touch(command->id.version));
+    } else if (parse == ph_imap_parse_enable) {
         for (size_t i = 0; i < command->words.count; i++) {
             (void)touch(command->words.words[i]);
         }
