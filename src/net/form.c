@@ -22,7 +22,9 @@ void ph_form_pack(const struct ph_form *form, const void *object, struct ph_buf 
             break;
         }
         ph_buf_append(out, &value, sizeof value);
-        ph_buf_bytes(out, text);
+        if (text.ptr != NULL) {
+            ph_buf_bytes(out, text);
+        }
     }
 }
 

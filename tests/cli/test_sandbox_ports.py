@@ -30,7 +30,8 @@ def port(listener):
 def relaying(relay, level=3, **sandbox):
     """The server is not started yet."""
     outbound = {"mode": "relay", "relay_host": f"127.0.0.1:{port(relay)}", "relay_tls": "none"}
-    server = Store(settings=SETTINGS | {"compatibility_level": level, "outbound": outbound, "sandbox": sandbox, "problems": {"mail_to": []}})
+    settings = {"compatibility_level": level, "outbound": outbound, "sandbox": sandbox, "problems": {"mail_to": []}}
+    server = Store(settings=SETTINGS | settings)
     try:
         yield server.add_alice()
     finally:

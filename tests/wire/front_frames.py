@@ -9,7 +9,8 @@ WAITS, CONTINUES, PAUSES = range(3)
 HEADER = struct.Struct("=III")
 
 SMTP_ROWS = ["", "EHLO", "HELO", "LHLO", "MAIL", "RCPT", "DATA", "BDAT", "RSET", "NOOP", "VRFY", "HELP", "QUIT", "STARTTLS", "AUTH"]
-POP3_ROWS = ["", "USER", "PASS", "AUTH", "STLS", "UTF8", "CAPA", "LANG", "STAT", "LIST", "UIDL", "RETR", "TOP", "DELE", "NOOP", "RSET", "QUIT"]
+POP3_ROWS = ["", "USER", "PASS", "AUTH", "STLS", "UTF8", "CAPA", "LANG",
+             "STAT", "LIST", "UIDL", "RETR", "TOP", "DELE", "NOOP", "RSET", "QUIT"]
 IMAP_ROWS = ["", "CAPABILITY", "NOOP", "LOGOUT", "ID", "STARTTLS", "LOGIN", "AUTHENTICATE"]
 SIEVE_ROWS = ["", "AUTHENTICATE", "STARTTLS", "CAPABILITY", "NOOP", "LOGOUT"]
 

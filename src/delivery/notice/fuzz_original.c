@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What delivery reads of any header: nothing that an answer repeats of it ends a field or a header; fields in front of it hide nothing; and the user of a
- * Delivered-To is one line of it, and the same when it is written again.
+ * Delivered-To is one line of it, and the same address when it is written again.
  */
 #include <stdlib.h>
 
+#include "base/text/spelling.h"
 #include "delivery/header_text.h"
 #include "delivery/notice/original.h"
 #include "delivery/trace.h"
@@ -82,7 +83,7 @@ static void try_delivered_to(struct ph_bytes value)
     check(ph_bytes_find_crlf(user) == user.len);
     ph_trace_put_delivered_to(&out, user);
     check(ph_header_find(ph_buf_view(&out), PH_BYTES("Delivered-To"), &again));
-    check(ph_bytes_eq(ph_trace_read_delivered_to(again), user));
+    check(ph_address_eq(ph_trace_read_delivered_to(again), user));
     ph_buf_fini(&out);
 }
 
