@@ -40,6 +40,7 @@ test_support = files('test_client.c', 'test_echo.c', 'test_support.c')
 unit_tests = files(
   'address_test.c',
   'client_test.c',
+  'front/descriptors_test.c',
   'listener_test.c',
   'pool_compress_test.c',
   'pool_connections_test.c',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/front/descriptors.h"
 
+#include <errno.h>
 #include <sys/socket.h>
 
 union control {
@@ -30,7 +31,10 @@ ssize_t ph_descriptors_receive(int socket_fd, void *buffer, size_t size, int out
     struct iovec data = {buffer, size};
     struct msghdr message = {
         .msg_iov = &data, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
-    const ssize_t len = recvmsg(socket_fd, &message, MSG_CMSG_CLOEXEC);
+    ssize_t len = 0;
+    do {
+        len = recvmsg(socket_fd, &message, MSG_CMSG_CLOEXEC);
+    } while (len < 0 && errno == EINTR);
     for (size_t i = 0; i < PH_DESCRIPTORS_MAX; i++) {
         out_fds[i] = -1;
         if (len >= 0 && control.header.cmsg_type == SCM_RIGHTS &&
