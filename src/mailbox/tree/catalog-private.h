@@ -31,6 +31,7 @@ struct ph_catalog_entry {
     uint32_t closed_uid_validity;
     unsigned name_count;  /* in the index */
     bool has_listed_name; /* the index has the name with NAME_HASH */
+    bool is_resolved;     /* its own row has been read in this round */
 };
 
 /* Returns NAME, a key or an account's name, with the suffix that USER has. */

@@ -24,6 +24,13 @@
 enum { ROUNDS_MAX = 6, PAUSE_US = 50 * 1000, FINISHED_MAX = 8 };
 enum { NAMES, ENTRIES };
 
+/* A mailbox that the index lacks under the name in its own row. */
+struct nameless {
+    struct ph_mailbox_row own;
+    uint64_t written_us;
+    bool is_hidden; /* the index has no name for it at all */
+};
+
 struct ph_catalog {
     struct ph_mailboxes *mailboxes;
     struct ph_bytes user;
@@ -38,6 +45,8 @@ struct ph_catalog {
     /* What a round has found. */
     struct ph_plan adoptions; /* changes only the catalog */
     struct ph_plan plan;
+    PH_ARRAY(struct nameless) nameless;
+    PH_ARRAY(struct ph_bytes) freed_names;
     PH_ARRAY(struct ph_bytes) given_names;
     PH_ARRAY(struct ph_mailbox_row) disputed; /* the catalog has another name for each */
     bool reveals_mail;
@@ -219,6 +228,7 @@ static bool remove_names(struct ph_catalog *catalog, const struct ph_uuid *id,
         const struct ph_mailbox_row *row = &catalog->names.items[i];
         if (row != kept && ph_uuid_eq(&row->id, id)) {
             ph_store_mailbox_remove_name(&catalog->plan, row);
+            ph_array_push(&catalog->freed_names, row->name);
             ph_news_named(catalog->mailboxes, &catalog->plan, catalog->user,
                           &(struct ph_feed_name){PH_FEED_DELETED, row->name, {0}});
         }
@@ -226,14 +236,20 @@ static bool remove_names(struct ph_catalog *catalog, const struct ph_uuid *id,
     return catalog->plan.count > count;
 }
 
-static bool is_taken(const struct ph_catalog *catalog, struct ph_bytes name)
+static bool is_among(const struct ph_bytes *names, size_t count, struct ph_bytes name)
 {
-    for (size_t i = 0; i < catalog->given_names.count; i++) {
-        if (ph_bytes_eq(catalog->given_names.items[i], name)) {
+    for (size_t i = 0; i < count; i++) {
+        if (ph_bytes_eq(names[i], name)) {
             return true;
         }
     }
-    return find_name(catalog, NULL, name) != NULL;
+    return false;
+}
+
+static bool is_taken(const struct ph_catalog *catalog, struct ph_bytes name)
+{
+    return is_among(catalog->given_names.items, catalog->given_names.count, name) ||
+           find_name(catalog, NULL, name) != NULL;
 }
 
 /* Puts OWN, a mailbox's own row, into the index. A new name is dated just after OWN, so any later rename wins. */
@@ -298,6 +314,7 @@ static int resolve(struct ph_catalog *catalog, struct ph_catalog_entry *entry, s
     int result =
         ph_store_mailbox_get_dated(catalog->mailboxes->db, &catalog->arena, &own, &written_us, &cause);
     const bool has_own = result == PH_OK;
+    entry->is_resolved = true;
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return ph_fail(err, result, "%s", cause.text);
     }
@@ -313,8 +330,7 @@ static int resolve(struct ph_catalog *catalog, struct ph_catalog_entry *entry, s
     } else {
         (void)remove_names(catalog, &entry->id, named);
         if (named == NULL) {
-            give_name(catalog, &own, written_us);
-            catalog->reveals_mail = catalog->reveals_mail || first == NULL;
+            ph_array_push(&catalog->nameless, (struct nameless){own, written_us, first == NULL});
         } else if (!ph_bytes_eq(own.user, catalog->user) && !catalog->mailboxes->caps.has_james_names) {
             ph_store_mailbox_set_by_id_at(&catalog->plan, named, written_us + 1);
         } else if (!entry->is_listed) {
@@ -326,12 +342,36 @@ static int resolve(struct ph_catalog *catalog, struct ph_catalog_entry *entry, s
     return result;
 }
 
+/* The mailbox that has a wanted name in the index may have been renamed. The name is then freed, and given in the next round. */
+static int give_names(struct ph_catalog *catalog, struct ph_error *err)
+{
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < catalog->nameless.count; i++) {
+        const struct nameless one = catalog->nameless.items[i];
+        const struct ph_mailbox_row *held = find_name(catalog, NULL, one.own.name);
+        struct ph_catalog_entry *holder =
+            held == NULL ? NULL : find_entry(catalog, catalog->entries.count, &held->id);
+        if (holder != NULL && !holder->is_closed && !holder->is_resolved) {
+            result = resolve(catalog, holder, err);
+            holder->is_listed = true;
+        }
+        if (result == PH_OK &&
+            !is_among(catalog->freed_names.items, catalog->freed_names.count, one.own.name)) {
+            give_name(catalog, &one.own, one.written_us);
+            catalog->reveals_mail = catalog->reveals_mail || one.is_hidden;
+        }
+    }
+    return result;
+}
+
 static int examine(struct ph_catalog *catalog, struct ph_error *err)
 {
     const bool may_adopt = !was_given_up(catalog) || catalog->mailboxes->caps.has_james_names;
     int result = PH_OK;
     ph_plan_init(&catalog->plan, &catalog->arena);
     ph_plan_init(&catalog->adoptions, &catalog->arena);
+    catalog->nameless.count = 0;
+    catalog->freed_names.count = 0;
     catalog->given_names.count = 0;
     catalog->disputed.count = 0;
     for (size_t i = 0; result == PH_OK && i < catalog->entries.count; i++) {
@@ -344,6 +384,7 @@ static int examine(struct ph_catalog *catalog, struct ph_error *err)
             entry->is_listed = true;
         }
     }
+    result = result == PH_OK ? give_names(catalog, err) : result;
     for (size_t i = 0; result == PH_OK && i < catalog->names.count; i++) {
         const struct ph_catalog_entry *entry =
             find_entry(catalog, catalog->entries.count, &catalog->names.items[i].id);
@@ -497,6 +538,8 @@ static void release(struct ph_catalog *catalog)
 {
     ph_array_fini(&catalog->names);
     ph_array_fini(&catalog->entries);
+    ph_array_fini(&catalog->nameless);
+    ph_array_fini(&catalog->freed_names);
     ph_array_fini(&catalog->given_names);
     ph_array_fini(&catalog->disputed);
     ph_arena_fini(&catalog->arena);

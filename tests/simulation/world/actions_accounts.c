@@ -96,8 +96,8 @@ static bool is_repeated_rename(const char *name, const char *new_name)
         const struct sim_effect *effect = &sim_history.effects.items[i - 1];
         const struct sim_event *event = effect->event;
         if (effect->variable == SIM_HOLDER && strcmp(effect->key, new_name) == 0 &&
-            event->outcome != SIM_REFUSED) {
-            return event->outcome == SIM_DONE && strcmp(event->name, name) == 0;
+            event->outcome == SIM_DONE) {
+            return strcmp(event->name, name) == 0;
         }
     }
     return false;
