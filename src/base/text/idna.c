@@ -75,8 +75,10 @@ struct ph_bytes ph_idna_address(struct ph_bytes address, struct ph_arena *arena)
     if (local > ascii || ph_idna_to_ascii(ph_bytes_from(address, local), arena, &domain, NULL) != PH_OK) {
         return address;
     }
-    return ph_bytes_str(
-        ph_arena_printf(arena, "%.*s%s", (int)local, (const char *)address.ptr, (const char *)domain.ptr));
+    uint8_t *text = ph_arena_zalloc(arena, local + domain.len + 1);
+    memcpy(text, address.ptr, local);
+    memcpy(text + local, domain.ptr, domain.len);
+    return ph_bytes_of(text, local + domain.len);
 }
 
 void ph_idna_put_address(struct ph_buf *out, struct ph_bytes address)
