@@ -72,7 +72,8 @@ struct ph_bytes ph_idna_address(struct ph_bytes address, struct ph_arena *arena)
     const uint8_t *at = ascii == address.len ? NULL : memrchr(address.ptr, '@', address.len);
     const size_t local = at == NULL ? SIZE_MAX : (size_t)(at - address.ptr) + 1;
     struct ph_bytes domain = {0};
-    if (local > ascii || ph_idna_to_ascii(ph_bytes_from(address, local), arena, &domain, NULL) != PH_OK) {
+    if (local > ascii || ph_idna_to_ascii(ph_bytes_from(address, local), arena, &domain, NULL) != PH_OK ||
+        domain.len == 0) {
         return address;
     }
     uint8_t *text = ph_arena_zalloc(arena, local + domain.len + 1);
