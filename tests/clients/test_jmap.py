@@ -100,7 +100,7 @@ def test_jmapc(make_server, tmp_path):
         "changes": [True, [], []],
         "sent": "final",
         "received": [["Tee für zwei", "Älice", True]],
-        "snippet": "<mark>Hallo</mark> ü\n",
+        "snippet": "<mark>Hallo</mark> ü",
         "left": [1, 0, 1],
     }
     assert (tmp_path / "back.png").read_bytes() == PICTURE
