@@ -81,7 +81,7 @@ class Comparison:
         self.accepted: collections.Counter[str] = collections.Counter()  # by keyspace
         self.first = 0  # the number of the next message
 
-    def load(self, work: str, port: int, **options: int) -> Figures:
+    def load(self, work: str, port: int, **options: object) -> Figures:
         command = [str(self.binaries / "bench" / "posthouse-steady"), work, "--password", servers.PASSWORD, "--users", str(USERS)]
         for name, value in options.items():
             command += [f"--{name}", str(value)]
@@ -97,12 +97,12 @@ class Comparison:
             found[f"paxos_{kind}s"] = sum(count for _, table, count in rows if table == "paxos")
         return found
 
-    def deliver(self, target: Target, seconds: int) -> Figures:
+    def deliver(self, target: Target, **options: object) -> Figures:
         """Returns the load's figures, and each of the totals per accepted mail."""
         before = self.totals(target)
         # James's LMTP server keeps the recipients of a transaction until RSET.
-        result = self.load("deliver", target.ports["lmtp"], size=MESSAGE_BYTES, first=self.first, seconds=seconds,
-                           connections=self.connections, reset=1)  # fmt: skip
+        result = self.load("deliver", target.ports["lmtp"], size=MESSAGE_BYTES, first=self.first, connections=self.connections,
+                           reset=1, **options)  # fmt: skip
         result.update({key: (value - before[key]) / max(1, result["done"]) for key, value in self.totals(target).items()})
         self.first += 10_000_000
         self.accepted[target.keyspace] += result["done"]
@@ -124,12 +124,12 @@ def compare(node: Node, targets: list[Target], options: argparse.Namespace, bina
     with open_session([node.address], node.port, DATACENTER) as session:
         comparison = Comparison(node, session, binaries, options.james_connections)
         for target in targets:  # James needs the longest warm-up, because its own code is compiled too
-            comparison.deliver(target, max(1, options.warm_up // (1 if target is targets[0] else 6)))
+            comparison.deliver(target, seconds=max(1, options.warm_up // (1 if target is targets[0] else 6)))
         rounds: dict[str, list[Figures]] = {target.title: [] for target in targets}
         for number in range(options.rounds):
             for target in targets[::-1] if number % 2 else targets:
                 await_quiet(node)
-                rounds[target.title].append(comparison.deliver(target, options.james))
+                rounds[target.title].append(comparison.deliver(target, seconds=options.james))
         return {"rounds": rounds, "accepted": comparison.accepted.total(), "stored": comparison.count_stored(targets)}
 
 

@@ -220,6 +220,28 @@ def james_table(results: dict) -> str:
     return markdown(head, rows)
 
 
+def ciphertext_table(results: dict) -> str:
+    figures = results["ciphertext"]
+    head = ["server", "mails/s", "times James", "refused", "server CPU ms/mail", "Cassandra CPU ms/mail", "stored / content", "peak MiB",
+            *(f"peak MiB, all {size // 1024} MiB" for size in figures["sizes"])]  # fmt: skip
+    of_james = next(iter(figures["rounds"].values()))
+    rows = []
+    for title, rounds in figures["rounds"].items():
+        one, single = middle(rounds), figures["single"][title]
+        rows.append([title, number(rate(one), 1), "-" if rounds is of_james else times_as_much(rate, rounds, of_james),
+                     str(sum(each["refused"] for each in rounds + single)),
+                     *(number(one[key], 1) for key in ("server_cpu_ms", "cassandra_cpu_ms")), number(figures["stored"][title], 2),
+                     number(max(each["peak_mib"] for each in rounds), 0), *(number(each["peak_mib"], 0) for each in single)])  # fmt: skip
+    return markdown(head, rows)
+
+
+def describe_ciphertext(results: dict) -> str:
+    options, figures = results["options"], results["ciphertext"]
+    mix = ", ".join(f"{count} of {int(size):,} KiB" for size, count in figures["mix"].items())
+    return (f"{options['rounds']} rounds of {options['ciphertext'] * 100} mails on {figures['connections']} connections. Each hundred has {mix}. "
+            f"Mails accepted: {figures['accepted']:,}. Listed by POP3 afterwards: {figures['listed']:,}.")  # fmt: skip
+
+
 def describe_james(results: dict) -> str:
     options, james = results["options"], results["james"]
     return (f"{options['rounds']} rounds of {options['james']} s on {options['james_connections']} connections, after {options['warm_up']} s "
@@ -240,7 +262,8 @@ def as_text(results):
     tables = [mission_table, deletion_table, saturation_table, steps_table, statements_table] if results["delays"] else []
     tables += [throttled_table] if "throttled" in results else []
     return "\n\n".join([*(table(results) for table in tables), *alone_tables(results),
-                        *([james_table(results)] if "james" in results else [])])  # fmt: skip
+                        *([james_table(results)] if "james" in results else []),
+                        *([ciphertext_table(results)] if "ciphertext" in results else [])])  # fmt: skip
 
 
 def plot(results, path):
@@ -286,6 +309,8 @@ def record(results: dict, section: str) -> None:
         body.append(report.without_targets(alone_table(results)))
     elif section == "james":
         body += [describe_james(results), james_table(results)]
+    elif section == "ciphertext":
+        body += [describe_ciphertext(results), ciphertext_table(results)]
     elif section == "throttled":
         body.append(throttled_table(results))
     elif section == "deletions":

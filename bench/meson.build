@@ -11,7 +11,7 @@ bench_programs += executable('posthouse-day',
 bench_programs += executable('posthouse-nothing', files('nothing.c'), dependencies: [threads], build_by_default: true)
 # The limit for the headline benchmark: it only copies and syncs messages.
 bench_programs += executable('posthouse-copy', files('copy.c'), dependencies: [openssl], build_by_default: true)
-bench_programs += executable('posthouse-steady', files('message.c', 'peer.c', 'steady.c'), dependencies: [threads, openssl],
+bench_programs += executable('posthouse-steady', files('ciphertext.c', 'message.c', 'peer.c', 'steady.c'), dependencies: [threads, openssl],
   build_by_default: true)
 
 # The store alone: how many deliveries a second a disk takes, and what each writes.

@@ -19,6 +19,7 @@
  *   --users N         user0@bench.example and on (80)
  *   --first-user N    deliver: the number of the first user (0)
  *   --size N          deliver: octets of each message; 0 for a mix of 1 to 18 KiB (2048)
+ *   --ciphertext LIST deliver: S/MIME mail instead, whose content has these sizes in KiB, in turn; commas separate them
  *   --first N         number of the first operation, so that two runs have no mail in common (0)
  *   --reset N         deliver: 1 sends RSET after each accepted message too (0)
  *   --password TEXT
@@ -39,6 +40,7 @@
 #include <sysexits.h>
 #include <time.h>
 
+#include "ciphertext.h"
 #include "message.h"
 #include "peer.h"
 
@@ -75,6 +77,7 @@ struct load {
     struct peer_target servers[SERVERS_MAX];
     unsigned server_count;
     long connections, rate, seconds, count, users, size, first, first_user, reset;
+    struct ciphertext *ciphertext; /* may be NULL */
     FILE *record;
     uint64_t started_us;
     atomic_long next;
@@ -186,13 +189,27 @@ static bool deliver_one(struct worker *worker, long operation)
     snprintf(user, sizeof user, "user%ld@bench.example", load->first_user + (operation % load->users));
     /* The number goes into the header: which messages are there is asked for later. */
     int prefix = snprintf(worker->text, 64, "X-Operation: %ld\r\n", load->first + operation);
-    size_t len =
-        (size_t)prefix + make_message(&worker->random, (size_t)load->size, user, worker->text + prefix);
-    memcpy(worker->text + len, ".\r\n", 3);
+    size_t len = (size_t)prefix;
+    size_t body_len = 0;
+    const char *body = NULL;
+    if (load->ciphertext == NULL) {
+        len += make_message(&worker->random, (size_t)load->size, user, worker->text + prefix);
+        memcpy(worker->text + len, ".\r\n", 3);
+    } else {
+        len += ciphertext_start(load->first + operation, user, worker->text + prefix);
+        body = ciphertext_rest(load->ciphertext, operation, &body_len);
+    }
     static const char mail[] = "MAIL FROM:<sender@bench.example>\r\n";
     int rcpt = snprintf(line, sizeof line, "RCPT TO:<%s>\r\n", user);
-    return ask(worker, "250", mail, sizeof mail - 1) && ask(worker, "250", line, (size_t)rcpt) &&
-           ask(worker, "354", "DATA\r\n", 6) && ask(worker, "250", worker->text, len + 3);
+    if (!ask(worker, "250", mail, sizeof mail - 1) || !ask(worker, "250", line, (size_t)rcpt) ||
+        !ask(worker, "354", "DATA\r\n", 6)) {
+        return false;
+    }
+    if (body == NULL) {
+        return ask(worker, "250", worker->text, len + 3);
+    }
+    (void)peer_try_send(&worker->peer, worker->text, len); /* the next call notices a failure */
+    return ask(worker, "250", body, body_len);
 }
 
 static bool deliver(struct worker *worker, long operation)
@@ -533,12 +550,19 @@ static void add_server(struct load *load, char *place)
 static void take_options(struct load *load, int argc, char **argv)
 {
     static const struct option options[] = {
-        {"connections", required_argument, NULL, 'c'}, {"rate", required_argument, NULL, 'r'},
-        {"seconds", required_argument, NULL, 't'},     {"count", required_argument, NULL, 'n'},
-        {"users", required_argument, NULL, 'U'},       {"size", required_argument, NULL, 's'},
-        {"first", required_argument, NULL, 'f'},       {"first-user", required_argument, NULL, 'F'},
-        {"password", required_argument, NULL, 'p'},    {"record", required_argument, NULL, 'R'},
-        {"reset", required_argument, NULL, 'S'},       {NULL, 0, NULL, 0},
+        {"connections", required_argument, NULL, 'c'},
+        {"rate", required_argument, NULL, 'r'},
+        {"seconds", required_argument, NULL, 't'},
+        {"count", required_argument, NULL, 'n'},
+        {"users", required_argument, NULL, 'U'},
+        {"size", required_argument, NULL, 's'},
+        {"first", required_argument, NULL, 'f'},
+        {"first-user", required_argument, NULL, 'F'},
+        {"password", required_argument, NULL, 'p'},
+        {"record", required_argument, NULL, 'R'},
+        {"reset", required_argument, NULL, 'S'},
+        {"ciphertext", required_argument, NULL, 'C'},
+        {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         switch (option) {
@@ -551,6 +575,7 @@ static void take_options(struct load *load, int argc, char **argv)
         case 'f': load->first = number_of(optarg, 0, 1000000000000); break;
         case 'F': load->first_user = number_of(optarg, 0, 1000000); break;
         case 'S': load->reset = number_of(optarg, 0, 1); break;
+        case 'C': load->ciphertext = ciphertext_new(optarg); break;
         case 'p': load->password = optarg; break;
         case 'R':
             load->record = fopen(optarg, "w");
@@ -597,6 +622,7 @@ int main(int argc, char **argv)
         }
     }
     free(workers);
+    free(load.ciphertext);
     for (unsigned i = 0; i < load.server_count; i++) {
         freeaddrinfo(load.servers[i].server);
     }

@@ -102,7 +102,7 @@ _posthouse() {
         ["deleted list"]=" --mailbox --until --since"
         ["deleted restore"]=" --mailbox --until --since --into"
         ["deleted purge"]=" --yes --dry-run --days"
-        ["expire"]=" --mailbox --yes --dry-run --rate --age"
+        ["expire"]=" --mailbox --yes --dry-run --rate --age --by-expires"
         ["hold add"]=" --reason"
         ["hold remove"]=" --yes"
         ["retention set"]=" --mailbox --yes --dry-run"

@@ -14,7 +14,7 @@ static const char POLICY[] = "default-src 'none'; script-src 'self'; style-src '
 static int answer_file(struct ph_api_call *call, struct ph_bytes name)
 {
     for (size_t i = 0; i < ph_console_file_count; i++) {
-        const struct ph_console_file *file = &ph_console_files[i];
+        const struct ph_embedded_file *file = &ph_console_files[i];
         if (ph_bytes_eq(name, ph_bytes_str(file->name))) {
             call->response->status = PH_HTTP_OK;
             call->response->type = file->type;

@@ -4,6 +4,7 @@ sources = files(
   'account/call.c',
   'account/forwarding.c',
   'account/junk.c',
+  'account/language.c',
   'account/out_of_office.c',
   'account/programs.c',
   'account/self_service.c',
@@ -93,19 +94,20 @@ sources += custom_target(
     'console/sso.js',
     'console/store.js',
     'console/tasks.js',
+    'console/texts.js',
     'console/trace.js',
     'console/user.js',
     'console/users.js',
     'console/vacation.js',
   ),
   output: 'console_files.c',
-  command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
+  command: [embed, '@OUTPUT@', '@INPUT@'],
 )
 sources += custom_target(
   'account_files.c',
-  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/junk.js', 'account/logins.js', 'account/mail.js', 'console/base.css', 'console/page.js', 'console/password_form.js', 'console/second_factor.js', 'console/sso.js'),
+  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/junk.js', 'account/language.js', 'account/logins.js', 'account/mail.js', 'console/base.css', 'console/page.js', 'console/password_form.js', 'console/second_factor.js', 'console/sso.js', 'console/texts.js'),
   output: 'account_files.c',
-  command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
+  command: [embed, '@OUTPUT@', '@INPUT@'],
 )
 needs = [dependency('libqrencode'), jansson, unistring]
 unit_tests = files('routes_test.c', 'sign_in_test.c')

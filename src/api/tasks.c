@@ -253,18 +253,22 @@ int ph_api_messages_expire(struct ph_api_call *call)
 {
     enum { DAY_SECONDS = 86400 };
     uint64_t seconds = 0;
-    if (call->parameters[PH_API_OLDER_THAN] == NULL) {
-        return ph_fail(call->err, PH_EINVALID, "expected ?olderThan=30d");
+    const bool has_age = call->parameters[PH_API_OLDER_THAN] != NULL;
+    if (!has_age && !json_is_true(json_object_get(call->arguments, "by-expires"))) {
+        return ph_fail(call->err, PH_EINVALID, "expected ?olderThan=30d or ?byExpiresHeader");
     }
-    int result = parse_duration(call, PH_API_OLDER_THAN, "d", &seconds);
-    if (result == PH_OK && seconds < DAY_SECONDS) {
+    int result = has_age ? parse_duration(call, PH_API_OLDER_THAN, "d", &seconds) : PH_OK;
+    if (result == PH_OK && has_age && seconds < DAY_SECONDS) {
         result = ph_fail(call->err, PH_EINVALID, "olderThan: expected at least one day");
     }
     if (result != PH_OK) {
         return result;
     }
-    json_object_set_new(call->arguments, "age",
-                        json_sprintf("%llu", (unsigned long long)seconds / DAY_SECONDS));
+    if (has_age) {
+        json_object_del(call->arguments, "by-expires"); /* 0.2.0 accepts both, and goes by the age */
+        json_object_set_new(call->arguments, "age",
+                            json_sprintf("%llu", (unsigned long long)seconds / DAY_SECONDS));
+    }
     if (json_object_get(call->arguments, "name") == NULL) {
         ph_api_put(call, "name", "all");
     }

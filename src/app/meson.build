@@ -68,6 +68,7 @@ sources = files(
   'config/check.c',
   'config/check_config.c',
   'config/client_cas.c',
+  'config/tls_settings.c',
   'config/client_setup.c',
   'config/config.c',
   'config/document.c',

@@ -44,6 +44,7 @@ sources = files(
   'window.c',
   'write_all.c',
 )
+embed = files('embed')
 # libidn2 depends on it; it has no pkg-config file
 unistring = cc.find_library('unistring', has_headers: ['unicase.h', 'uninorm.h', 'unistr.h'])
 needs = [threads, sodium, openssl, idn2, unistring]

@@ -59,6 +59,7 @@ struct ph_deliveries {
     atomic_uint_least64_t hold_notices_us[PH_HOLD_NOTICE_SLOTS]; /* notice/held.c */
     struct ph_quota_template quota_template;                     /* under `lock` */
     _Atomic uint64_t message_max_bytes;                          /* replaces that of `options` */
+    struct ph_catalogs *catalogs;
     struct ph_compiled_scripts *scripts;
     struct ph_statistics *statistics;
     struct ph_milters *_Atomic milters; /* filter/milters.h; replaced under `lock` */
@@ -80,7 +81,7 @@ struct ph_verdict {
 /* The members from `origin` on are zeroed for each message. */
 struct ph_delivery {
     struct ph_deliveries *shared;
-    struct ph_delivery *next; /* in the idle list, or among the journal copies of a message */
+    struct ph_delivery *next; /* in the idle list, or among those that have joined the plan of a message */
     struct ph_arena arena;
     struct ph_arena lookup; /* of the recipient at hand; empty between two */
     struct ph_delivery_recipient *recipients;
@@ -117,12 +118,12 @@ struct ph_delivery {
     struct ph_spool *redirected_body;   /* NULL: no redirect is queued */
     bool has_8bit_body;                 /* of redirected_body */
     struct ph_outgoing outgoing;
-    struct ph_delivery *journal_copies;
+    struct ph_delivery *joined; /* journal copies and reports */
     struct ph_outcomes outcomes;
     struct ph_uuid id;
     char id_text[PH_UUID_TEXT_LEN + 1];
     struct ph_plan own_plan;
-    struct ph_plan *plan; /* its own, or for a journal copy that of the message */
+    struct ph_plan *plan; /* its own, or that of the message which it has joined */
     void (*done)(void *ctx, int result);
     void *done_ctx;
     int64_t script_work;  /* the steps that scripts may still take on this thread */
@@ -187,8 +188,11 @@ uint64_t ph_delivery_max_bytes(const struct ph_delivery *delivery);
 
 /* ---- pipeline.c ---- */
 
-/* Passes the complete DELIVERY through the stages, into the PLAN of another one. */
-int ph_pipeline_join(struct ph_delivery *delivery, struct ph_plan *plan) PH_MUST_USE;
+/* Starts a message without a sender that DELIVERY causes, and that is stored with it or not at all. DELIVERY frees it. */
+struct ph_delivery *ph_pipeline_add(struct ph_delivery *delivery, const struct ph_origin *origin);
+/* Passes the complete message ADDED through the stages, into the plan of DELIVERY. The error is that of ADDED. After a permanent
+ * one, the plan is unchanged. */
+int ph_pipeline_join(struct ph_delivery *delivery, struct ph_delivery *added) PH_MUST_USE;
 
 /* ---- filter/edit.c ---- */
 

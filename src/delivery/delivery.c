@@ -21,6 +21,7 @@
 #include "delivery/notice/notice.h"
 #include "delivery/notice/vacation.h"
 #include "delivery/outgoing/owner.h"
+#include "mime/encoded_word.h"
 
 enum {
     IDLE_MAX = 64,
@@ -47,7 +48,10 @@ int ph_deliveries_new(const struct ph_deliveries_options *options, struct ph_del
     *out_deliveries = deliveries;
     pthread_mutex_init(&deliveries->create_lock, NULL);
     deliveries->statistics = ph_counting_open(options);
-    rc = ph_compiled_scripts_new(options, &deliveries->scripts, err);
+    rc = ph_catalogs_new(&options->texts, &deliveries->catalogs, err);
+    if (rc == PH_OK) {
+        rc = ph_compiled_scripts_new(options, &deliveries->scripts, err);
+    }
     if (rc == PH_OK) {
         rc = ph_sending_start(deliveries, err);
     }
@@ -90,6 +94,7 @@ void ph_deliveries_free(struct ph_deliveries **deliveries)
         destroy(one);
     }
     ph_compiled_scripts_free(&(*deliveries)->scripts);
+    ph_catalogs_free(&(*deliveries)->catalogs);
     pthread_mutex_destroy(&(*deliveries)->create_lock);
     pthread_mutex_destroy(&(*deliveries)->lock);
     free(*deliveries);
@@ -214,7 +219,7 @@ void ph_delivery_free(struct ph_delivery **delivery)
     if (*delivery == NULL) {
         return;
     }
-    for (struct ph_delivery *copy = (*delivery)->journal_copies, *next; copy != NULL; copy = next) {
+    for (struct ph_delivery *copy = (*delivery)->joined, *next; copy != NULL; copy = next) {
         next = copy->next;
         release(copy);
     }
@@ -453,12 +458,37 @@ const char *ph_delivery_id(const struct ph_delivery *delivery)
     return delivery->id_text;
 }
 
+static void log_header_fields(const struct ph_delivery *delivery, const struct ph_log *log)
+{
+    enum { REPEATS_MAX = 4, VALUE_BYTES_MAX = 2048 }; /* the log cuts a value well before that */
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    struct ph_buf value = PH_BUF((size_t)8 * VALUE_BYTES_MAX);
+    for (unsigned i = 0; i < options->logged_field_count; i++) {
+        const struct ph_bytes name = ph_bytes_str(options->logged_fields[i]);
+        struct ph_bytes rest = delivery->header;
+        struct ph_header_field field;
+        for (unsigned k = 0; name.len > 0 && k < REPEATS_MAX && ph_header_next_of(&rest, &name, 1, &field);
+             k++) {
+            struct ph_log_line line;
+            ph_buf_clear(&value);
+            ph_encoded_words_decode(ph_bytes_first(field.value, VALUE_BYTES_MAX), &value);
+            ph_log_begin(&line, log, PH_LOG_INFO, "message-header");
+            ph_log_str(&line, "id", delivery->id_text);
+            ph_log_bytes(&line, "name", name);
+            ph_log_bytes(&line, "value", ph_bytes_trim(ph_buf_view(&value)));
+            ph_log_end(&line);
+        }
+    }
+    ph_buf_fini(&value);
+}
+
 void ph_delivery_describe(const struct ph_delivery *delivery, struct ph_log_line *line)
 {
     enum { LIST_MAX = 500 }; /* the log cuts longer values */
     if (line->log == NULL) {
         return;
     }
+    log_header_fields(delivery, line->log);
     if (delivery->origin.by.message_id != NULL) {
         ph_log_str(line, "message_id", delivery->origin.by.message_id);
     }

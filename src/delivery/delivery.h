@@ -16,6 +16,7 @@
 #define PH_DELIVERY_DELIVERY_H
 
 #include "delivery/expand/recipient.h"
+#include "delivery/language/catalog.h"
 #include "delivery/origin.h"
 #include "net/address.h"
 
@@ -65,11 +66,15 @@ struct ph_deliveries_options {
                                   the bare <postmaster> of RFC 5321 section 4.5.1; NULL for none */
     bool checks_from_header; /* of PH_ORIGIN_LOGGED_IN */
     bool allows_any_sender;  /* smtp.send_as_others */
+    bool has_strict_senders; /* smtp.strict_senders */
     bool tags_spam;          /* by default, because no listener shows Junk */
     const char *spam_header; /* see delivery/filter/spam_header.h; NULL for none */
     const char *spam_score_header;
     const char *authserv_id;     /* our name in Authentication-Results; NULL if senders are not checked */
     bool has_subaddress_folders; /* user+Folder is filed into Folder */
+    char *const *logged_fields;  /* log.header_fields */
+    unsigned logged_field_count;
+    struct ph_catalogs_options texts;
     struct ph_sieve_options sieve;
     struct ph_sending_options sending;
 };
@@ -154,7 +159,8 @@ const char *ph_delivery_rejection(const struct ph_delivery *delivery, unsigned i
 const struct ph_error *ph_delivery_error(const struct ph_delivery *delivery);
 /* The text id that the Received field carries and the log shows; stable once submitted. */
 const char *ph_delivery_id(const struct ph_delivery *delivery);
-/* Adds the Message-ID and the envelope recipients to LINE. Each recipient that does not fit gets a line of its own. */
+/* Adds the Message-ID and the envelope recipients to LINE. Each recipient that does not fit gets a line of its own, and so does
+ * each header field of log.header_fields. */
 void ph_delivery_describe(const struct ph_delivery *delivery, struct ph_log_line *line);
 
 void ph_delivery_free(struct ph_delivery **delivery);

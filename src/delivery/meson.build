@@ -32,6 +32,9 @@ sources = files(
   'intake/from.c',
   'intake/intake.c',
   'intake/sender.c',
+  'language/catalog.c',
+  'language/choice.c',
+  'notice/dsn.c',
   'notice/held.c',
   'notice/letter.c',
   'notice/notice.c',
@@ -59,15 +62,23 @@ sources = files(
   'statistics.c',
   'trace.c',
 )
+sources += custom_target(
+  'catalog_files.c',
+  input: files('language/de.json', 'language/en.json', 'language/fr.json'),
+  output: 'catalog_files.c',
+  command: [embed, '@OUTPUT@', '@INPUT@'],
+)
 needs = [idn2, jansson, openssl]
 unit_tests = files(
   'expand/recipient_test.c',
   'expand/targets_test.c',
   'filter/spam_header_test.c',
+  'language/catalog_test.c',
+  'notice/dsn_test.c',
   'outgoing/sending_limits_test.c',
   'outgoing/srs_test.c',
   'trace_test.c',
 )
 contract_tests = files('delivery_contract_test.c', 'refusal_contract_test.c', 'statistics_contract_test.c')
 test_support = files('test_delivery.c')
-fuzzers = files('filter/fuzz_filter_headers.c', 'intake/fuzz_from.c', 'fuzz_header_text.c', 'notice/fuzz_original.c', 'notice/fuzz_quota_text.c', 'outgoing/fuzz_srs.c')
+fuzzers = files('filter/fuzz_filter_headers.c', 'intake/fuzz_from.c', 'fuzz_header_text.c', 'language/fuzz_catalog.c', 'notice/fuzz_original.c', 'notice/fuzz_quota_text.c', 'outgoing/fuzz_srs.c')

@@ -4,7 +4,7 @@
  *
  *     admit    check the author, clean up the header, apply access lists and forwarding rules, build the outside copy
  *     sign     on a thread of the signer
- *     plan     run scripts (long ones on a script thread), take quota, add local copies, queued messages and journal copies to one plan
+ *     plan     run scripts (long ones on a script thread), take quota, add local copies, queued messages, reports and journal copies to one plan
  *     end      record the outcomes, and send notices
  *
  * A delayed or quarantined message is only queued, with its recipients as they were named. It passes here again later (resume.h).
@@ -78,17 +78,36 @@ static int plan(struct ph_delivery *delivery, const struct ph_trace *trace)
     if (rc == PH_OK && !ph_delivery_is_postponed(delivery)) {
         ph_vacations_prepare(delivery);
         ph_report_prepare(delivery);
-        rc = ph_journal_copies_add(delivery);
+        rc = ph_reports_join(delivery);
+        rc = rc == PH_OK ? ph_journal_copies_add(delivery) : rc;
     }
     return as_temporary(delivery, rc);
 }
 
-int ph_pipeline_join(struct ph_delivery *delivery, struct ph_plan *plan_of_other)
+struct ph_delivery *ph_pipeline_add(struct ph_delivery *delivery, const struct ph_origin *origin)
+{
+    struct ph_delivery *added = ph_delivery_new(delivery->shared, origin, PH_BYTES(""));
+    added->is_dry_run = delivery->is_dry_run;
+    added->next = delivery->joined;
+    delivery->joined = added;
+    return added;
+}
+
+int ph_pipeline_join(struct ph_delivery *delivery, struct ph_delivery *added)
 {
     static const struct ph_trace trace = {.protocol = "local", .tls = "", .is_utf8 = true};
-    delivery->plan = plan_of_other;
-    const int rc = admit(delivery, &trace);
-    return rc == PH_OK ? plan(delivery, &trace) : rc;
+    added->plan = delivery->plan;
+    int rc = admit(added, &trace);
+    rc = rc == PH_OK ? ph_queued_copy_sign_now(added) : rc;
+    rc = rc == PH_OK ? plan(added, &trace) : rc;
+    while (added->joined != NULL) { /* the journal copies of a report */
+        struct ph_delivery *copy = added->joined;
+        added->joined = copy->next;
+        copy->next = delivery->joined;
+        delivery->joined = copy;
+    }
+    delivery->outgoing.has_queued = delivery->outgoing.has_queued || added->outgoing.has_queued;
+    return rc;
 }
 
 static void end(struct ph_delivery *delivery, int result)
@@ -101,7 +120,7 @@ static void end(struct ph_delivery *delivery, int result)
         ph_counting_stored(delivery);
     }
     ph_outcomes_write(delivery, is_stored);
-    for (struct ph_delivery *copy = delivery->journal_copies; copy != NULL; copy = copy->next) {
+    for (struct ph_delivery *copy = delivery->joined; copy != NULL; copy = copy->next) {
         ph_outcomes_write(copy, is_stored);
     }
     ph_vacations_end(delivery, is_stored);

@@ -77,6 +77,10 @@ static void begin(struct run *run, struct ph_deliveries *deliveries)
     if (!ph_queued_user(deliveries->options.accounts, message, arena, &origin.account)) {
         origin.account = PH_BYTES("");
     }
+    if (origin.entry == PH_ENTRY_REPORT) { /* see notice/report.c */
+        origin.owner = ph_bytes_str(ph_queue_owner(message));
+        origin.has_proven_recipient = (marks & PH_QUEUE_SENDER_VERIFIED) != 0;
+    }
     if (ph_network_parse(message->origin.client, &client, NULL) == PH_OK) {
         memcpy(peer.ip, client.ip, sizeof peer.ip);
         origin.by.peer = &peer;

@@ -17,16 +17,16 @@
 
 enum { CHAIN_MAX = 8, HOST_MAX = 256, KEY_ID_MAX = 64, RETIRED_MS = 10 * 60 * 1000 };
 
+/* A certificate and its alternative. GnuTLS selects the one that suits the client. */
 struct certificate {
-    gnutls_pcert_st chain[CHAIN_MAX];
-    unsigned chain_len;
+    gnutls_certificate_credentials_t credentials;
     gnutls_x509_crt_t first; /* to compare names with */
-    gnutls_privkey_t key;
 };
 
 struct generation {
     struct generation *older;
     uint64_t since_ms; /* monotonic */
+    gnutls_priority_t priorities;
     size_t count;
     struct certificate list[];
 };
@@ -92,43 +92,73 @@ static bool is_same_key(gnutls_privkey_t key, gnutls_pubkey_t other)
 static int read_certificate(const struct ph_tls_certificate *files, struct certificate *out,
                             struct ph_error *err)
 {
+    gnutls_pcert_st chain[CHAIN_MAX];
+    gnutls_privkey_t key = NULL;
     unsigned count = CHAIN_MAX;
     gnutls_datum_t text = {NULL, 0};
     int code = load_text(files->certificate_path, files->certificate_pem, &text);
     if (code == GNUTLS_E_SUCCESS) {
-        code = gnutls_pcert_list_import_x509_raw(out->chain, &count, &text, GNUTLS_X509_FMT_PEM, 0);
+        code = gnutls_pcert_list_import_x509_raw(chain, &count, &text, GNUTLS_X509_FMT_PEM, 0);
     }
     ph_wipe(text.data, text.size); /* the file may hold the key too */
     gnutls_free(text.data);
-    if (code == GNUTLS_E_SUCCESS) {
-        out->chain_len = count;
-        code = gnutls_pcert_export_x509(&out->chain[0], &out->first);
-    }
     if (code != GNUTLS_E_SUCCESS) {
         return fail_gnutls(err, files->certificate_path, "not a usable certificate", code);
     }
-    int result = read_key(files->key_path, files->key_pem, &out->key, err);
-    if (result == PH_OK && !is_same_key(out->key, out->chain[0].pubkey)) {
+    int result = read_key(files->key_path, files->key_pem, &key, err);
+    if (result == PH_OK && !is_same_key(key, chain[0].pubkey)) {
         result = ph_fail(err, PH_EINVALID, "%.120s: the key does not match the certificate", files->key_path);
     }
-    return result;
+    if (result == PH_OK && out->credentials == NULL) {
+        code = gnutls_certificate_allocate_credentials(&out->credentials);
+        code = code == GNUTLS_E_SUCCESS ? gnutls_pcert_export_x509(&chain[0], &out->first) : code;
+    }
+    if (result == PH_OK && code == GNUTLS_E_SUCCESS) {
+        /* Its own comparison would fail after it has taken the chain and the key. */
+        gnutls_certificate_set_flags(out->credentials, GNUTLS_CERTIFICATE_SKIP_KEY_CERT_MATCH);
+        code = gnutls_certificate_set_key(out->credentials, NULL, 0, chain, (int)count, key);
+        if (code >= 0) {
+            return PH_OK;
+        }
+    }
+    for (unsigned at = 0; at < count; at++) {
+        gnutls_pcert_deinit(&chain[at]);
+    }
+    gnutls_privkey_deinit(key);
+    return result != PH_OK ? result
+                           : fail_gnutls(err, files->certificate_path, "not a usable certificate", code);
 }
 
 static void free_generation(struct generation *generation)
 {
     for (size_t i = 0; i < generation->count; i++) {
-        struct certificate *one = &generation->list[i];
-        for (unsigned at = 0; at < one->chain_len; at++) {
-            gnutls_pcert_deinit(&one->chain[at]);
-        }
-        if (one->first != NULL) {
-            gnutls_x509_crt_deinit(one->first);
-        }
-        if (one->key != NULL) {
-            gnutls_privkey_deinit(one->key);
+        gnutls_x509_crt_deinit(generation->list[i].first);
+        if (generation->list[i].credentials != NULL) {
+            gnutls_certificate_free_credentials(generation->list[i].credentials);
         }
     }
+    if (generation->priorities != NULL) {
+        gnutls_priority_deinit(generation->priorities);
+    }
     free(generation);
+}
+
+/* One of a pair is enough, because GnuTLS cannot read a brainpool certificate. */
+static int read_certificates(const struct ph_tls_options *options, struct generation *generation,
+                             struct ph_error *err)
+{
+    for (unsigned i = 0; i < options->certificate_count; i++) {
+        struct certificate *pair = &generation->list[generation->count++];
+        int result = read_certificate(&options->certificates[i], pair, err);
+        if (i + 1 < options->certificate_count && options->certificates[i + 1].is_alternative) {
+            const int second = read_certificate(&options->certificates[++i], pair, err);
+            result = second == PH_OK ? PH_OK : result;
+        }
+        if (result != PH_OK) {
+            return result;
+        }
+    }
+    return PH_OK;
 }
 
 /* Frees the generations that were replaced long before NEWEST was made. */
@@ -146,19 +176,19 @@ static void free_retired(struct generation *newest)
 }
 
 int ph_http_certificates_replace(struct ph_http_certificates *certificates,
-                                 const struct ph_tls_certificate *files, size_t count, struct ph_error *err)
+                                 const struct ph_tls_options *options, struct ph_error *err)
 {
-    if (count == 0) {
+    if (options->certificate_count == 0) {
         return ph_fail(err, PH_EINVALID, "TLS needs at least one certificate");
     }
-    struct generation *generation = ph_zalloc(sizeof *generation + count * sizeof generation->list[0]);
-    generation->count = count;
-    for (size_t i = 0; i < count; i++) {
-        int result = read_certificate(&files[i], &generation->list[i], err);
-        if (result != PH_OK) {
-            free_generation(generation);
-            return result;
-        }
+    struct generation *generation =
+        ph_zalloc(sizeof *generation + options->certificate_count * sizeof generation->list[0]);
+    int result = read_certificates(options, generation, err);
+    result =
+        result == PH_OK ? ph_http_priorities_new(&options->profile, &generation->priorities, err) : result;
+    if (result != PH_OK) {
+        free_generation(generation);
+        return result;
     }
     pthread_mutex_lock(&certificates->lock);
     generation->older = certificates->newest;
@@ -171,12 +201,12 @@ int ph_http_certificates_replace(struct ph_http_certificates *certificates,
 
 /* ---- Life ---- */
 
-int ph_http_certificates_new(const struct ph_tls_certificate *files, size_t count,
+int ph_http_certificates_new(const struct ph_tls_options *options,
                              struct ph_http_certificates **out_certificates, struct ph_error *err)
 {
     struct ph_http_certificates *certificates = ph_zalloc(sizeof *certificates);
     pthread_mutex_init(&certificates->lock, NULL);
-    int result = ph_http_certificates_replace(certificates, files, count, err);
+    int result = ph_http_certificates_replace(certificates, options, err);
     if (result != PH_OK) {
         ph_http_certificates_free(&certificates);
     }
@@ -218,16 +248,18 @@ static const struct certificate *find(const struct generation *generation, gnutl
     return &generation->list[0];
 }
 
-int ph_http_certificates_choose(struct ph_http_certificates *certificates, gnutls_session_t session,
-                                gnutls_pcert_st **out_chain, unsigned *out_chain_len,
-                                gnutls_privkey_t *out_key)
+int ph_http_certificates_choose(struct ph_http_certificates *certificates, gnutls_session_t session)
 {
     pthread_mutex_lock(&certificates->lock);
     struct generation *generation = certificates->newest;
     pthread_mutex_unlock(&certificates->lock);
-    const struct certificate *found = find(generation, session);
-    *out_chain = (gnutls_pcert_st *)(uintptr_t)found->chain; /* GnuTLS only reads it */
-    *out_chain_len = found->chain_len;
-    *out_key = found->key;
-    return 0;
+    return gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, find(generation, session)->credentials);
+}
+
+bool ph_http_certificates_prepare(struct ph_http_certificates *certificates, gnutls_session_t session)
+{
+    pthread_mutex_lock(&certificates->lock);
+    const int code = gnutls_priority_set(session, certificates->newest->priorities);
+    pthread_mutex_unlock(&certificates->lock);
+    return code == GNUTLS_E_SUCCESS;
 }

@@ -2,6 +2,7 @@
 #include "http/client.h"
 
 #include <pthread.h>
+#include <stdio.h>
 
 static void init_library(void)
 {
@@ -57,4 +58,32 @@ bool ph_http_client_set_cancel(CURL *curl, atomic_bool *is_canceled)
     return curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, check_cancel) == CURLE_OK &&
            curl_easy_setopt(curl, CURLOPT_XFERINFODATA, (void *)is_canceled) == CURLE_OK &&
            curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L) == CURLE_OK;
+}
+
+int ph_http_post(const char *url, const char *type, struct ph_bytes content, unsigned timeout_ms,
+                 struct ph_buf *response, struct ph_error *err)
+{
+    char field[128];
+    long status = 0;
+    (void)snprintf(field, sizeof field, "Content-Type: %s", type);
+    CURL *curl = ph_http_client_new();
+    struct curl_slist *fields = curl_slist_append(NULL, field);
+    const bool is_ready = curl != NULL && fields != NULL &&
+                          ph_http_client_prepare(curl, &(struct ph_http_target){.url = url}) &&
+                          ph_http_client_set_body(curl, response) &&
+                          curl_easy_setopt(curl, CURLOPT_HTTPHEADER, fields) == CURLE_OK &&
+                          curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms) == CURLE_OK &&
+                          curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long)content.len) == CURLE_OK &&
+                          curl_easy_setopt(curl, CURLOPT_POSTFIELDS, content.ptr) == CURLE_OK;
+    const CURLcode code = is_ready ? curl_easy_perform(curl) : CURLE_FAILED_INIT;
+    if (code == CURLE_OK) {
+        (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    }
+    curl_easy_cleanup(curl);
+    curl_slist_free_all(fields);
+    if (code != CURLE_OK) {
+        return ph_fail(err, PH_EUNAVAILABLE, "%s",
+                       response->has_overflowed ? "the response is too large" : curl_easy_strerror(code));
+    }
+    return status == 200 ? PH_OK : ph_fail(err, PH_EUNAVAILABLE, "HTTP status %ld", status);
 }

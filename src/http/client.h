@@ -30,4 +30,9 @@ bool ph_http_client_set_body(CURL *curl, struct ph_buf *body);
 /* Make the transfer fail within a second after any thread sets *IS_CANCELED. */
 bool ph_http_client_set_cancel(CURL *curl, atomic_bool *is_canceled);
 
+/* Posts CONTENT of the media TYPE to URL, follows no redirect, and collects the body in RESPONSE. PH_EUNAVAILABLE: there is no
+ * response with status 200. */
+int ph_http_post(const char *url, const char *type, struct ph_bytes content, unsigned timeout_ms,
+                 struct ph_buf *response, struct ph_error *err) PH_MUST_USE;
+
 #endif

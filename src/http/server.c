@@ -69,24 +69,6 @@ static int note_handshake(gnutls_session_t session, unsigned type, unsigned when
     return 0;
 }
 
-void ph_http_prepare_tls(struct ph_http_connection *connection)
-{
-    const struct ph_http_options *options = &connection->server->options;
-    if (options->certificates == NULL) {
-        return;
-    }
-    connection->tls =
-        MHD_get_connection_info(connection->handle, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
-    gnutls_handshake_set_hook_function(connection->tls, GNUTLS_HANDSHAKE_FINISHED, GNUTLS_HOOK_POST,
-                                       note_handshake);
-    if (options->client_ca != NULL) {
-        gnutls_certificate_server_set_request(connection->tls, GNUTLS_CERT_REQUEST);
-    }
-    if (options->acme_challenge != NULL) {
-        offer_protocols(connection->tls);
-    }
-}
-
 static bool find_challenge(struct ph_http_server *server, const char *host, char **out_certificate,
                            char **out_key)
 {
@@ -120,7 +102,8 @@ static struct ph_http_certificates *certificates_for(struct ph_http_connection *
         gnutls_server_name_get(session, host, &len, &type, 0) == GNUTLS_E_SUCCESS &&
         find_challenge(known->server, host, &certificate, &key)) {
         const struct ph_tls_certificate source = {host, host, certificate, key};
-        if (ph_http_certificates_new(&source, 1, &known->challenge, NULL) != PH_OK) {
+        if (ph_http_certificates_new(&(struct ph_tls_options){&source, 1}, &known->challenge, NULL) !=
+            PH_OK) {
             known->challenge = NULL;
         }
     }
@@ -129,22 +112,49 @@ static struct ph_http_certificates *certificates_for(struct ph_http_connection *
     return known->challenge;
 }
 
-static int choose_certificate(gnutls_session_t session, const gnutls_datum_t *authorities,
-                              int authority_count, const gnutls_pk_algorithm_t *algorithms,
-                              int algorithm_count, gnutls_pcert_st **out_chain, unsigned *out_chain_len,
-                              gnutls_privkey_t *out_key)
+static int choose_certificate(gnutls_session_t session)
 {
+    struct MHD_Connection *connection = gnutls_session_get_ptr(session);
+    struct ph_http_connection *known = connection == NULL ? NULL : ph_http_connection_of(connection);
+    struct ph_http_certificates *certificates = known == NULL ? NULL : certificates_for(known, session);
+    return certificates == NULL ? GNUTLS_E_USER_ERROR : ph_http_certificates_choose(certificates, session);
+}
+
+/* libmicrohttpd needs a source of certificates. Only a session that choose_certificate has not seen gets here. */
+static int refuse_handshake(gnutls_session_t session, const gnutls_datum_t *authorities, int authority_count,
+                            const gnutls_pk_algorithm_t *algorithms, int algorithm_count,
+                            gnutls_pcert_st **out_chain, unsigned *out_chain_len, gnutls_privkey_t *out_key)
+{
+    (void)session;
     (void)authorities;
     (void)authority_count;
     (void)algorithms;
     (void)algorithm_count;
-    struct MHD_Connection *connection = gnutls_session_get_ptr(session);
-    struct ph_http_connection *known = connection == NULL ? NULL : ph_http_connection_of(connection);
-    struct ph_http_certificates *certificates = known == NULL ? NULL : certificates_for(known, session);
-    if (certificates == NULL) {
-        return -1;
+    *out_chain = NULL;
+    *out_chain_len = 0;
+    *out_key = NULL;
+    return -1;
+}
+
+void ph_http_prepare_tls(struct ph_http_connection *connection)
+{
+    const struct ph_http_options *options = &connection->server->options;
+    if (options->certificates == NULL) {
+        return;
     }
-    return ph_http_certificates_choose(certificates, session, out_chain, out_chain_len, out_key);
+    connection->tls =
+        MHD_get_connection_info(connection->handle, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
+    if (ph_http_certificates_prepare(options->certificates, connection->tls)) {
+        gnutls_handshake_set_post_client_hello_function(connection->tls, choose_certificate);
+    }
+    gnutls_handshake_set_hook_function(connection->tls, GNUTLS_HANDSHAKE_FINISHED, GNUTLS_HOOK_POST,
+                                       note_handshake);
+    if (options->client_ca != NULL) {
+        gnutls_certificate_server_set_request(connection->tls, GNUTLS_CERT_REQUEST);
+    }
+    if (options->acme_challenge != NULL) {
+        offer_protocols(connection->tls);
+    }
 }
 
 /* What libmicrohttpd complains of is mostly what peers do. */
@@ -204,7 +214,7 @@ struct MHD_Daemon *ph_http_daemon_new(struct ph_http_server *server, struct ph_h
     unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
                      (has_tls ? MHD_USE_TLS : 0U);
     struct MHD_OptionItem tls[] = {
-        {has_tls ? MHD_OPTION_HTTPS_CERT_CALLBACK : MHD_OPTION_END, 0, (void *)(intptr_t)choose_certificate},
+        {has_tls ? MHD_OPTION_HTTPS_CERT_CALLBACK : MHD_OPTION_END, 0, (void *)(intptr_t)refuse_handshake},
         {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)(uintptr_t)PRIORITIES},
         {MHD_OPTION_TLS_NO_ALPN, options->acme_challenge != NULL, NULL},
         {MHD_OPTION_END, 0, NULL},

@@ -261,6 +261,12 @@ void ph_signer_sign(struct ph_signer *signer, struct ph_sign_request *request)
 {
     struct key_set *set = NULL;
     int result = find_set(signer, request->domain, &set, &request->error);
+    if (set != NULL && request->is_inline) {
+        struct sign_job *job = ph_alloc(sizeof *job);
+        *job = (struct sign_job){.signer = signer, .request = request, .set = set};
+        run_job(&job->job);
+        return;
+    }
     if (set != NULL) {
         result = submit(signer, request, set);
     }

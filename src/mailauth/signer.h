@@ -34,6 +34,7 @@ struct ph_sign_request {
      * an error (the store failed, or too many requests wait) the message must be refused temporarily. May block. */
     void (*done)(struct ph_sign_request *request, int result, struct ph_bytes fields);
     struct ph_error error;
+    bool is_inline; /* sign on the caller's thread, before returning */
 };
 
 /* Calls `done` once: before returning if there is nothing to sign, otherwise on a thread of the signer. It may block to

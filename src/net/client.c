@@ -132,6 +132,7 @@ static struct ph_conn *new_connection(struct ph_pool *pool, const struct ph_clie
         .context = options->context,
     };
     client->new_tls = options->new_tls;
+    client->check_tls = options->check_tls;
     client->handshake_ms = options->handshake_ms;
     struct ph_conn *conn = ph_conn_new(&client->listener, fd, &peer, &client->listener.local);
     conn->next_action = PH_NEXT_CONNECT;
@@ -259,6 +260,13 @@ int ph_client_start_tls(struct ph_conn *conn)
     }
     SSL_set_connect_state(conn->ssl);
     return PH_OK;
+}
+
+bool ph_client_accept_tls(struct ph_conn *conn)
+{
+    struct ph_client *client = conn->listener->client;
+    return client->check_tls == NULL ||
+           client->check_tls(conn, conn->listener->pool->options.log, conn->ssl, &client->failure) == PH_OK;
 }
 
 void ph_client_note_tls_failure(struct ph_conn *conn)

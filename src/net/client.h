@@ -28,6 +28,8 @@ struct ph_client_options {
     /* Returns a configured SSL from a context of ph_client_tls_context_new, or NULL and the reason. The connection
      * frees it. Required for TLS. */
     SSL *(*new_tls)(struct ph_conn *conn, struct ph_error *err);
+    /* Called after the handshake, before anything is sent. An error ends the connection. May be NULL, and may block. */
+    int (*check_tls)(struct ph_conn *conn, const struct ph_log *log, const SSL *ssl, struct ph_error *err);
     const struct ph_service *service;
     void *context; /* ph_conn_context() */
 };

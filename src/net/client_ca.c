@@ -35,6 +35,8 @@ struct content {
 struct ph_client_ca {
     char *crl_file;
     bool is_required;
+    struct ph_ocsp *ocsp;
+    const struct ph_log *log;
     pthread_mutex_t lock;
     struct content content;
 };
@@ -102,6 +104,8 @@ int ph_client_ca_new(const struct ph_client_ca_options *options, struct ph_clien
                      struct ph_error *err)
 {
     struct ph_client_ca *ca = empty_ca(ph_bytes_str(options->crl_file), options->is_required);
+    ca->ocsp = ph_ocsp_new(&options->ocsp);
+    ca->log = options->log;
     const int result = read_content(options, &ca->content, err);
     if (result != PH_OK) {
         ph_client_ca_free(&ca);
@@ -118,6 +122,7 @@ void ph_client_ca_free(struct ph_client_ca **ca)
         X509_STORE_free(self->content.store);
         sk_X509_pop_free(self->content.authorities, X509_free);
         sk_X509_CRL_pop_free(self->content.crls, X509_CRL_free);
+        ph_ocsp_free(&self->ocsp);
         pthread_mutex_destroy(&self->lock);
         free(self->crl_file);
         free(self);
@@ -131,6 +136,7 @@ void ph_client_ca_replace(struct ph_client_ca *ca, struct ph_client_ca **fresh)
     ca->content = (*fresh)->content;
     pthread_mutex_unlock(&ca->lock);
     (*fresh)->content = old;
+    ph_ocsp_forget(ca->ocsp);
     ph_client_ca_free(fresh);
 }
 
@@ -206,17 +212,9 @@ int ph_client_ca_import(struct ph_bytes exported, struct ph_client_ca **out_ca, 
 
 /* ---- Verification ---- */
 
-/* OpenSSL also checks the revocation of the trust anchor, whose issuer may be unknown. */
-static int skip_crl_of_anchor(int is_ok, X509_STORE_CTX *context)
-{
-    const bool is_anchor =
-        X509_STORE_CTX_get_error_depth(context) == sk_X509_num(X509_STORE_CTX_get0_chain(context)) - 1;
-    const bool is_about_crl = X509_STORE_CTX_get_error(context) == X509_V_ERR_UNABLE_TO_GET_CRL ||
-                              X509_STORE_CTX_get0_current_crl(context) != NULL;
-    return is_ok != 0 || (is_anchor && is_about_crl);
-}
-
-static int verify_path(X509_STORE *store, X509 *leaf, STACK_OF(X509) * intermediates, unsigned long flags)
+/* Sets *OUT_PATH only if the path is valid. The caller frees it. */
+static int verify_path(X509_STORE *store, X509 *leaf, STACK_OF(X509) * intermediates, unsigned long flags,
+                       STACK_OF(X509) * *out_path)
 {
     X509_STORE_CTX *context = X509_STORE_CTX_new();
     int code = X509_V_ERR_OUT_OF_MEM;
@@ -224,12 +222,13 @@ static int verify_path(X509_STORE *store, X509 *leaf, STACK_OF(X509) * intermedi
         X509_STORE_CTX_set_default(context, "ssl_client") == 1) {
         X509_STORE_CTX_set_flags(context, flags);
         X509_STORE_CTX_set_depth(context, INTERMEDIATES_MAX);
-        X509_STORE_CTX_set_verify_cb(context, skip_crl_of_anchor);
+        X509_STORE_CTX_set_verify_cb(context, ph_x509_skip_crl_of_anchor);
         X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context), SECURITY_LEVEL);
         const bool is_valid = X509_verify_cert(context) == 1;
         const int error = X509_STORE_CTX_get_error(context);
         const int failure = error == X509_V_OK ? X509_V_ERR_UNSPECIFIED : error;
         code = is_valid ? X509_V_OK : failure;
+        *out_path = is_valid ? X509_STORE_CTX_get1_chain(context) : NULL;
     }
     X509_STORE_CTX_free(context);
     return code;
@@ -266,19 +265,26 @@ int ph_client_ca_verify(struct ph_client_ca *ca, X509 *leaf, STACK_OF(X509) * in
     X509_STORE_up_ref(store);
     STACK_OF(X509) *untrusted = X509_chain_up_ref(ca->content.authorities);
     pthread_mutex_unlock(&ca->lock);
+    STACK_OF(X509) *path = NULL;
     ERR_set_mark();
     int code = untrusted != NULL && X509_add_certs(untrusted, intermediates, X509_ADD_FLAG_UP_REF) == 1
-                   ? verify_path(store, leaf, untrusted, flags)
+                   ? verify_path(store, leaf, untrusted, flags, &path)
                    : X509_V_ERR_OUT_OF_MEM;
     if (code == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT) {
-        code = verify_path(store, leaf, untrusted, flags | X509_V_FLAG_PARTIAL_CHAIN);
+        code = verify_path(store, leaf, untrusted, flags | X509_V_FLAG_PARTIAL_CHAIN, &path);
     }
     ERR_pop_to_mark();
     sk_X509_pop_free(untrusted, X509_free);
     X509_STORE_free(store);
     if (code != X509_V_OK) {
         (void)explain(ca, code, err);
+    } else {
+        const int status = ph_ocsp_check(ca->ocsp, ca->log, path, err);
+        code = status == PH_OK        ? X509_V_OK
+               : status == PH_EDENIED ? X509_V_ERR_CERT_REVOKED
+                                      : X509_V_ERR_APPLICATION_VERIFICATION;
     }
+    sk_X509_pop_free(path, X509_free);
     return code;
 }
 

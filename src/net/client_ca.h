@@ -3,7 +3,7 @@
  * The rule of one listener for client certificates: the CAs that may issue them, their revocation lists, and whether a certificate
  * is required. The system's CAs are never used. The mail protocols and HTTP use different TLS libraries, but both verify here.
  *
- * Threads: any, also while the content is replaced. Only ph_client_ca_new blocks.
+ * Threads: any, also while the content is replaced. ph_client_ca_new blocks, and so does ph_client_ca_verify with OCSP.
  */
 #ifndef PH_NET_CLIENT_CA_H
 #define PH_NET_CLIENT_CA_H
@@ -13,6 +13,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/log.h"
+#include "net/ocsp.h"
 
 struct ph_client_ca;
 
@@ -20,16 +21,18 @@ struct ph_client_ca_options {
     const char *ca_file;
     const char *crl_file; /* empty: revocation is not checked */
     bool is_required;
+    struct ph_ocsp_options ocsp;
+    const struct ph_log *log; /* for OCSP; borrowed */
 };
 
 /* PH_EINVALID names the file and the cause. An expired CRL is no error here: it makes verification fail. */
 int ph_client_ca_new(const struct ph_client_ca_options *options, struct ph_client_ca **out_ca,
                      struct ph_error *err) PH_MUST_USE;
 void ph_client_ca_free(struct ph_client_ca **ca);
-/* Moves the CAs and CRLs of FRESH into CA, and frees FRESH. */
+/* Moves the CAs and CRLs of FRESH into CA, and frees FRESH. The answers of OCSP responders are forgotten. */
 void ph_client_ca_replace(struct ph_client_ca *ca, struct ph_client_ca **fresh);
 
-/* Appends everything that another process needs to make a copy with ph_client_ca_import. */
+/* Appends everything that another process needs to make a copy with ph_client_ca_import. The copy does without OCSP. */
 void ph_client_ca_export(struct ph_client_ca *ca, struct ph_buf *out);
 int ph_client_ca_import(struct ph_bytes exported, struct ph_client_ca **out_ca,
                         struct ph_error *err) PH_MUST_USE;

@@ -98,3 +98,24 @@ uint64_t ph_conn_certified_since_s(const struct ph_conn *conn)
         leaf != NULL && ASN1_TIME_to_tm(X509_get0_notBefore(leaf), &parts) == 1 ? timegm(&parts) : 0;
     return since > 0 ? (uint64_t)since : 0;
 }
+
+const char *ph_conn_certified_name(struct ph_conn *conn, bool is_of_issuer)
+{
+    const X509 *leaf = verified_certificate(conn);
+    if (leaf == NULL) {
+        return NULL;
+    }
+    const X509_NAME *name = is_of_issuer ? X509_get_issuer_name(leaf) : X509_get_subject_name(leaf);
+    const int at = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
+    unsigned char *text = NULL;
+    const int len =
+        at < 0 ? 0 : ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
+    bool is_usable = len > 0 && len <= ADDRESS_BYTES_MAX;
+    for (int i = 0; is_usable && i < len; i++) {
+        is_usable = text[i] >= ' '; /* a NUL would cut it to another name */
+    }
+    const char *copy =
+        is_usable ? ph_arena_strdup(ph_conn_arena(conn), ph_bytes_of(text, (size_t)len)) : NULL;
+    OPENSSL_free(text);
+    return copy;
+}

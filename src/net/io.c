@@ -48,7 +48,8 @@ int ph_io_start_tls(struct ph_conn *conn)
     conn->tls = pool->tls == NULL ? NULL : ph_tls_context_ref(pool->tls);
     pthread_mutex_unlock(&pool->list_lock);
     conn->client_check = ph_conn_client_check(conn);
-    const char *failure = ph_tls_accept(conn->tls, conn->pollable.fd, &conn->client_check, &conn->ssl);
+    const char *failure = ph_tls_accept(conn->tls, conn->pollable.fd, conn->listener->options.is_for_servers,
+                                        &conn->client_check, &conn->ssl);
     if (failure != NULL) {
         ph_io_log_tls_failure(conn, ph_bytes_str(failure));
         return PH_EUNAVAILABLE;
@@ -72,6 +73,7 @@ enum ph_io ph_io_handshake(struct ph_conn *conn)
     if (io == PH_IO_OK) {
         ph_tls_session_forget_exchange(conn->ssl);
         ph_conn_log_certificate(conn);
+        io = !ph_conn_is_outgoing(conn) || ph_client_accept_tls(conn) ? io : PH_IO_END;
     } else if (io == PH_IO_END && ph_conn_is_outgoing(conn)) {
         ph_client_note_tls_failure(conn);
     } else if (io == PH_IO_END) {

@@ -78,6 +78,7 @@ struct ph_listener {
 struct ph_client {
     struct ph_listener listener;
     SSL *(*new_tls)(struct ph_conn *conn, struct ph_error *err);
+    int (*check_tls)(struct ph_conn *conn, const struct ph_log *log, const SSL *ssl, struct ph_error *err);
     unsigned handshake_ms;
     uint64_t deadline_ms; /* monotonic; 0: none */
     bool is_interruptible;
@@ -313,6 +314,7 @@ void ph_conn_log_certificate(struct ph_conn *conn);
 unsigned ph_clients_default_max(unsigned connections_max);
 enum ph_io ph_client_finish_connect(struct ph_conn *conn);
 int ph_client_start_tls(struct ph_conn *conn);
+bool ph_client_accept_tls(struct ph_conn *conn);
 void ph_client_note_tls_failure(struct ph_conn *conn);
 /* Discards all unwritten output, and continues with input. */
 void ph_client_drop_output(struct ph_conn *conn);

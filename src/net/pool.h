@@ -50,6 +50,7 @@ struct ph_listener_options {
     unsigned unix_mode;             /* permissions of a unix socket; 0: 0660 */
     struct ph_client_ca *client_ca; /* borrowed; NULL: clients are not asked for a certificate */
     bool has_sasl_external;         /* a client certificate may log its owner in */
+    bool is_for_servers;            /* see ph_tls_accept */
     struct ph_front *front;         /* borrowed; NULL: this process reads from the clients */
     const struct ph_service *service;
     void *context; /* ph_conn_context() */

@@ -10,6 +10,7 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,9 +23,21 @@
 
 struct ph_tls_context {
     atomic_uint references;
+    struct ph_tls_profile profile;
+    int (*usual_security)(const SSL *ssl, const SSL_CTX *context, int operation, int bits, int nid,
+                          void *other, void *tls);
+    bool *is_alternative;
     unsigned count;
     SSL_CTX *contexts[];
 };
+
+/* Of the data that marks a session as one with a mail server. OpenSSL hands out such numbers for the whole process. */
+static int servers_index;
+
+static void reserve_index(void)
+{
+    servers_index = SSL_get_ex_new_index(0, NULL, NULL, NULL, NULL);
+}
 
 static int fail_openssl(struct ph_error *err, const char *path, const char *what)
 {
@@ -59,7 +72,7 @@ static int choose_certificate(SSL *ssl, int *alert, void *arg)
     }
     for (unsigned i = 0; i < tls->count; i++) {
         X509 *certificate = SSL_CTX_get0_certificate(tls->contexts[i]);
-        if (X509_check_host(certificate, host, 0, 0, NULL) == 1) {
+        if (!tls->is_alternative[i] && X509_check_host(certificate, host, 0, 0, NULL) == 1) {
             SSL_set_SSL_CTX(ssl, tls->contexts[i]);
             return SSL_TLSEXT_ERR_OK;
         }
@@ -119,7 +132,49 @@ int ph_tls_use_certificate(SSL_CTX *context, const struct ph_tls_certificate *fi
     return PH_OK;
 }
 
-static int context_new(struct ph_tls_context *tls, const struct ph_tls_certificate *files, bool only_tls13,
+/* All listeners share the contexts, and a list of suites for each session would be parsed each time. */
+static int refuse_client_cbc(const SSL *ssl, const SSL_CTX *context, int operation, int bits, int nid,
+                             void *other, void *arg)
+{
+    const struct ph_tls_context *tls = arg;
+    const bool is_refused = operation == SSL_SECOP_CIPHER_SHARED && SSL_CIPHER_is_aead(other) == 0 &&
+                            SSL_get_ex_data(ssl, servers_index) == NULL;
+    return is_refused ? 0 : tls->usual_security(ssl, context, operation, bits, nid, other, NULL);
+}
+
+static int add_alternative(SSL_CTX *context, SSL_CTX *alternative, const char *path, struct ph_error *err)
+{
+    X509 *first = SSL_CTX_get0_certificate(context);
+    X509 *second = SSL_CTX_get0_certificate(alternative);
+    STACK_OF(X509) *chain = NULL;
+    if (EVP_PKEY_get_base_id(X509_get0_pubkey(first)) == EVP_PKEY_get_base_id(X509_get0_pubkey(second))) {
+        return ph_fail(
+            err, PH_EINVALID,
+            "%.160s: an alt_certificate needs another type of key than its certificate, such as RSA and ECDSA",
+            path);
+    }
+    return SSL_CTX_get0_chain_certs(alternative, (void *)&chain) == 1 &&
+                   SSL_CTX_use_cert_and_key(context, second, SSL_CTX_get0_privatekey(alternative), chain,
+                                            0) == 1 &&
+                   SSL_CTX_select_current_cert(context, first) == 1
+               ? PH_OK
+               : fail_openssl(err, path, "not a usable certificate");
+}
+
+/* Only TLS 1.2 ties a suite to a type of key. */
+static bool has_suite_for(const struct ph_tls_context *tls, unsigned index)
+{
+    const STACK_OF(SSL_CIPHER) *suites = SSL_CTX_get_ciphers(tls->contexts[index]);
+    const int type = EVP_PKEY_get_base_id(SSL_CTX_get0_privatekey(tls->contexts[index]));
+    const int wanted = type == EVP_PKEY_RSA || type == EVP_PKEY_RSA_PSS ? NID_auth_rsa : NID_auth_ecdsa;
+    bool has_suite = !tls->profile.lacks_tls13;
+    for (int i = 0; !has_suite && i < sk_SSL_CIPHER_num(suites); i++) {
+        has_suite = SSL_CIPHER_get_auth_nid(sk_SSL_CIPHER_value(suites, i)) == wanted;
+    }
+    return has_suite;
+}
+
+static int context_new(struct ph_tls_context *tls, const struct ph_tls_certificate *files,
                        SSL_CTX **out_context, struct ph_error *err)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
@@ -127,7 +182,14 @@ static int context_new(struct ph_tls_context *tls, const struct ph_tls_certifica
         return fail_openssl(err, files->certificate_path, "TLS setup failed");
     }
     *out_context = context;
-    SSL_CTX_set_min_proto_version(context, only_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
+    if (!ph_tls_profile_apply(&tls->profile, context)) {
+        return fail_openssl(err, "tls", "OpenSSL refuses the versions, cipher suites or curves");
+    }
+    if (tls->profile.lacks_client_cbc) {
+        tls->usual_security = SSL_CTX_get_security_callback(context);
+        SSL_CTX_set_security_callback(context, refuse_client_cbc);
+        SSL_CTX_set0_security_ex_data(context, tls);
+    }
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                      SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA |
                                      SSL_OP_IGNORE_UNEXPECTED_EOF);
@@ -151,10 +213,25 @@ int ph_tls_context_new(const struct ph_tls_options *options, struct ph_tls_conte
         return ph_fail(err, PH_EINVALID, "TLS needs at least one certificate");
     }
     struct ph_tls_context *tls = ph_zalloc(sizeof *tls + options->certificate_count * sizeof(SSL_CTX *));
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, reserve_index);
     atomic_init(&tls->references, 1);
     tls->count = options->certificate_count;
+    tls->profile = options->profile;
+    tls->is_alternative = ph_zalloc(tls->count * sizeof *tls->is_alternative);
     for (unsigned i = 0; i < tls->count; i++) {
-        int result = context_new(tls, &options->certificates[i], options->only_tls13, &tls->contexts[i], err);
+        const struct ph_tls_certificate *files = &options->certificates[i];
+        int result = context_new(tls, files, &tls->contexts[i], err);
+        tls->is_alternative[i] = i > 0 && files->is_alternative;
+        if (result == PH_OK && tls->is_alternative[i]) {
+            result = add_alternative(tls->contexts[i - 1], tls->contexts[i], files->certificate_path, err);
+        }
+        const bool ends_pair = i + 1 == tls->count || !options->certificates[i + 1].is_alternative;
+        if (result == PH_OK && ends_pair && !has_suite_for(tls, i) &&
+            !(tls->is_alternative[i] && has_suite_for(tls, i - 1))) {
+            result = ph_fail(err, PH_EINVALID, "tls.cipher_suites: none suits the certificate %.160s",
+                             files->certificate_path);
+        }
         if (result != PH_OK) {
             ph_tls_context_unref(&tls);
             return result;
@@ -180,6 +257,7 @@ void ph_tls_context_unref(struct ph_tls_context **tls_ptr)
     for (unsigned i = 0; i < tls->count; i++) {
         SSL_CTX_free(tls->contexts[i]);
     }
+    free(tls->is_alternative);
     free(tls);
 }
 
@@ -271,14 +349,16 @@ const char *ph_tls_failure(const char *otherwise)
     return reason == NULL ? otherwise : reason;
 }
 
-const char *ph_tls_accept(struct ph_tls_context *tls, int fd, struct ph_client_check *check, SSL **out_ssl)
+const char *ph_tls_accept(struct ph_tls_context *tls, int fd, bool is_for_servers,
+                          struct ph_client_check *check, SSL **out_ssl)
 {
     if (tls == NULL) {
         return "no certificate is configured";
     }
     ERR_clear_error();
     *out_ssl = ph_tls_session_new(tls);
-    if (*out_ssl == NULL || SSL_set_fd(*out_ssl, fd) != 1 || !ph_client_check_attach(*out_ssl, check)) {
+    if (*out_ssl == NULL || SSL_set_fd(*out_ssl, fd) != 1 || !ph_client_check_attach(*out_ssl, check) ||
+        (is_for_servers && SSL_set_ex_data(*out_ssl, servers_index, tls) != 1)) {
         return ph_tls_failure("out of memory");
     }
     SSL_set_accept_state(*out_ssl);
@@ -290,9 +370,14 @@ unsigned ph_tls_context_count(const struct ph_tls_context *tls)
     return tls->count;
 }
 
-bool ph_tls_context_is_only_tls13(const struct ph_tls_context *tls)
+const struct ph_tls_profile *ph_tls_context_profile(const struct ph_tls_context *tls)
 {
-    return SSL_CTX_get_min_proto_version(tls->contexts[0]) == TLS1_3_VERSION;
+    return &tls->profile;
+}
+
+bool ph_tls_context_is_alternative(const struct ph_tls_context *tls, unsigned index)
+{
+    return tls->is_alternative[index];
 }
 
 void ph_tls_context_export(const struct ph_tls_context *tls, unsigned index, struct ph_buf *out)

@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "net/tls_profile.h"
 
 struct ph_client_check;
 struct ph_tls_context;
@@ -25,12 +26,13 @@ struct ph_tls_certificate {
     /* If set, these texts are used instead of the files, and the paths only name them in errors. */
     const char *certificate_pem;
     const char *key_pem;
+    bool is_alternative; /* to the one before it: for the same names, with another type of key */
 };
 
 struct ph_tls_options {
     const struct ph_tls_certificate *certificates;
     unsigned certificate_count; /* at least 1 */
-    bool only_tls13;            /* else TLS 1.2 and 1.3 */
+    struct ph_tls_profile profile;
 };
 
 /* PH_EINVALID with file and reason where a certificate or key cannot be used or do not belong together. */
@@ -53,12 +55,15 @@ int64_t ph_tls_context_overdue(const struct ph_tls_context *tls, int64_t now_s,
 bool ph_certificate_is_overdue(const X509 *certificate, int64_t now_s);
 
 unsigned ph_tls_context_count(const struct ph_tls_context *tls);
-bool ph_tls_context_is_only_tls13(const struct ph_tls_context *tls);
+const struct ph_tls_profile *ph_tls_context_profile(const struct ph_tls_context *tls);
+bool ph_tls_context_is_alternative(const struct ph_tls_context *tls, unsigned index);
 /* Appends a certificate's key and chain as one text in PEM, or nothing if that fails. */
 void ph_tls_context_export(const struct ph_tls_context *tls, unsigned index, struct ph_buf *out);
 
-/* Makes the session for an accepted socket. Returns NULL, or why it cannot. TLS may be NULL. The caller frees *OUT_SSL in any case. */
-const char *ph_tls_accept(struct ph_tls_context *tls, int fd, struct ph_client_check *check, SSL **out_ssl);
+/* Makes the session for an accepted socket. Returns NULL, or why it cannot. TLS may be NULL. The caller frees *OUT_SSL in any case.
+ * IS_FOR_SERVERS: the peers are mail servers, which would send in clear if they found no suite. */
+const char *ph_tls_accept(struct ph_tls_context *tls, int fd, bool is_for_servers,
+                          struct ph_client_check *check, SSL **out_ssl);
 /* Returns the reason of this thread's last OpenSSL error, or OTHERWISE, and clears the errors. */
 const char *ph_tls_failure(const char *otherwise);
 

@@ -134,7 +134,7 @@ static void test_versions(void **state)
     snprintf(key, sizeof key, "%s/first.key", f->directory);
     const struct ph_tls_certificate files = {certificate, key};
     for (int only_tls13 = 0; only_tls13 < 2; only_tls13++) {
-        const struct ph_tls_options options = {&files, 1, only_tls13 == 1};
+        const struct ph_tls_options options = {&files, 1, {.lacks_tls12 = only_tls13 == 1}};
         struct ph_tls_context *tls = NULL;
         assert_int_equal(ph_tls_context_new(&options, &tls, NULL), PH_OK);
         for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -252,7 +252,7 @@ static void test_files_that_cannot_be_used(void **state)
         snprintf(certificate, sizeof certificate, "%s/%s", f->directory, cases[i].certificate);
         snprintf(key, sizeof key, "%s/%s", f->directory, cases[i].key);
         const struct ph_tls_certificate files = {certificate, key};
-        const struct ph_tls_options options = {&files, 1, false};
+        const struct ph_tls_options options = {&files, 1};
         struct ph_tls_context *tls = NULL;
         struct ph_error err = {0};
         assert_int_equal(ph_tls_context_new(&options, &tls, &err), PH_EINVALID);

@@ -23,7 +23,6 @@ sources = files(
   'runner/connection.c',
   'runner/destination.c',
   'runner/destination_rules.c',
-  'runner/dsn.c',
   'runner/hosts.c',
   'runner/limiter.c',
   'runner/local.c',
@@ -49,7 +48,6 @@ sources = files(
 needs = [idn2, openssl, sodium]
 unit_tests = files(
   'route/parsers_test.c',
-  'runner/dsn_test.c',
   'runner/schedule_test.c',
   'smtp/wire_test.c',
 )

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "net/conn_certificate.h"
 #include "smtp/session.h"
 
 enum { PERMANENT = 500, REPLY_LINES_MAX = 32, REPLY_TEXT_MAX = 500, CODE_LEN = 3 };
@@ -15,6 +16,7 @@ struct ph_smtp_filtering {
     ph_smtp_continue *next; /* runs when the stage is complete */
     char *recipient;
     char *parameters;
+    char *certificate_names[2]; /* of the subject and the issuer; may be NULL */
 };
 
 /* ---- Life ---- */
@@ -69,6 +71,8 @@ void ph_smtp_filters_close(struct ph_smtp_session *session)
     ph_filter_chain_close(&filtering->chain);
     free(filtering->recipient);
     free(filtering->parameters);
+    free(filtering->certificate_names[0]);
+    free(filtering->certificate_names[1]);
     free(filtering);
     session->filtering = NULL;
 }
@@ -109,11 +113,18 @@ enum ph_step ph_smtp_filters_run(struct ph_conn *conn, struct ph_smtp_session *s
     if (filtering == NULL || (transaction != NULL && transaction->discarded_by != NULL)) {
         return next(conn, session);
     }
+    for (size_t i = 0; i < 2; i++) {
+        const char *name =
+            filtering->certificate_names[i] == NULL ? ph_conn_certified_name(conn, i == 1) : NULL;
+        filtering->certificate_names[i] = name != NULL ? ph_strdup(name) : filtering->certificate_names[i];
+    }
     const struct ph_smtp_filter_call call = {
         .stage = stage,
         .conn = conn,
         .tls_version = ph_conn_is_tls(conn) ? ph_conn_tls_version(conn) : NULL,
         .tls_cipher = ph_conn_is_tls(conn) ? ph_conn_tls_cipher(conn) : NULL,
+        .certificate_subject = filtering->certificate_names[0],
+        .certificate_issuer = filtering->certificate_names[1],
         .helo = session->hello == NULL ? "" : session->hello,
         .user = session->user,
         .mechanism = session->mechanism,

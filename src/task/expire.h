@@ -10,6 +10,8 @@
  *     elsewhere, under a rule              the grace period: PH_EXPIRE_GRACE_DAYS, or the period if that is shorter
  *     elsewhere, with one age              not at all
  *
+ * A rule can also follow the Expires field. A message that had expired before its arrival then waits PH_EXPIRE_GRACE_DAYS.
+ *
  * A message whose row has no date stays; ph_denormalize_run fills it in. A run of the rules for the whole site resumes after the last
  * user that it finished. Any other run starts again, with less to do.
  * Threads: any. Blocking: for as long as it takes, at bulk priority.
@@ -52,6 +54,7 @@ struct ph_expire_options {
     struct ph_bytes domain;  /* empty: all */
     struct ph_bytes mailbox; /* only this one; empty: all */
     uint64_t age_ms;         /* without `follows_rules`; 0: every message, also one without a date */
+    bool follows_expires;    /* instead of an age; no message waits */
     bool follows_rules;
     /* For a dry run of the rules: one that is about to be stored, or with an empty value to be removed. Only the mailboxes that it
      * concerns are counted. May be NULL. */

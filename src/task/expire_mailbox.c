@@ -4,23 +4,32 @@
  * again on Cassandra.
  *
  * No index has the arrival, and only JMAP keeps one by date. So a rule reads a mailbox completely once in each grace period, and in
- * between only up to its horizon (task/expire_folders.h).
+ * between only up to its horizon (task/expire_folders.h). To follow the Expires field, each run reads every header.
  */
 #include "db/trusted_date.h"
 #include "mailbox/message/expunge.h"
 #include "mailbox/separator.h"
+#include "mime/header.h"
+#include "mime/mail_date.h"
 #include "store/mailbox/path.h"
 #include "store/message/state.h"
 #include "store/message/view.h"
 #include "task/expire-private.h"
 
-enum { BATCH = 200, ARENA_BYTES = 64 << 10 };
+enum {
+    BATCH = 200,
+    ARENA_BYTES = 64 << 10,
+    HEADER_PIECE_BYTES = 16 << 10,
+    HEADER_BYTES_MAX = 1 << 20,
+    DATE_BYTES_MAX = 200
+};
 static const uint64_t DAY_MS = UINT64_C(24) * 3600 * 1000;
 
 struct candidate {
     struct ph_uuid id;
     uint64_t size;
     bool has_save_date; /* SQLite does not list it */
+    bool is_young;      /* only its Expires field can make it expire */
 };
 
 struct visit {
@@ -29,6 +38,8 @@ struct visit {
     struct ph_trusted_date date;
     uint64_t now_ms; /* of `date` */
     uint64_t age_ms;
+    bool has_age;
+    bool follows_expires;
     uint64_t wait_ms; /* after the arrival */
     uint64_t grace_ms;
     uint64_t last_uid; /* for the next horizon */
@@ -75,13 +86,17 @@ static bool set_period(struct visit *v, bool *out_is_concerned)
 {
     const struct ph_expire_options *options = v->e->options;
     v->age_ms = options->age_ms;
+    v->has_age = !options->follows_expires;
+    v->follows_expires = options->follows_expires;
     *out_is_concerned = true;
     if (options->follows_rules) {
         const struct ph_rule *rule = find_rule(v, out_is_concerned);
         const unsigned days = ph_retention_days(rule);
-        if (days == 0) {
+        if (!ph_retention_deletes(rule)) {
             return false;
         }
+        v->has_age = days > 0;
+        v->follows_expires = ph_retention_follows_expires(rule);
         v->age_ms = days * DAY_MS;
         v->grace_ms = (days < PH_EXPIRE_GRACE_DAYS ? days : PH_EXPIRE_GRACE_DAYS) * DAY_MS;
         v->found.rule = ph_retention_describe(options->accounts, rule,
@@ -94,8 +109,12 @@ static bool set_period(struct visit *v, bool *out_is_concerned)
 static bool has_same_period(struct visit *v)
 {
     bool is_concerned = false;
-    return !v->e->options->follows_rules ||
-           ph_retention_days(find_rule(v, &is_concerned)) * DAY_MS == v->age_ms;
+    if (!v->e->options->follows_rules) {
+        return true;
+    }
+    const struct ph_rule *rule = find_rule(v, &is_concerned);
+    return ph_retention_days(rule) * DAY_MS == v->age_ms &&
+           ph_retention_follows_expires(rule) == v->follows_expires;
 }
 
 /* ---- Reading ---- */
@@ -111,14 +130,17 @@ static uint64_t counted_from(const struct visit *v, uint64_t stamp_ms)
 }
 
 /* An import keeps the dates of its source, but gives the message a new id. */
-static uint64_t wait_ends_ms(const struct visit *v, const struct ph_uuid *id, int64_t save_date_ms)
+static uint64_t arrival_ms(const struct visit *v, const struct ph_uuid *id, int64_t save_date_ms)
 {
     const uint64_t stored_ms = ph_uuid_is_time(id) ? ph_uuid_unix_us(id) / 1000 : 0;
     const uint64_t saved_ms = save_date_ms > 0 ? (uint64_t)save_date_ms : 0;
-    return v->wait_ms == 0 ? 0
-                           : later(later(counted_from(v, stored_ms), counted_from(v, saved_ms)),
-                                   counted_from(v, v->folder->moved_ms)) +
-                                 v->wait_ms;
+    return later(later(counted_from(v, stored_ms), counted_from(v, saved_ms)),
+                 counted_from(v, v->folder->moved_ms));
+}
+
+static uint64_t wait_ends_ms(const struct visit *v, const struct ph_uuid *id, int64_t save_date_ms)
+{
+    return v->wait_ms == 0 ? 0 : arrival_ms(v, id, save_date_ms) + v->wait_ms;
 }
 
 static int take_message(const struct ph_message_viewed *message, void *ctx, struct ph_error *err)
@@ -126,19 +148,19 @@ static int take_message(const struct ph_message_viewed *message, void *ctx, stru
     struct visit *v = ctx;
     (void)err;
     v->seen++;
-    if (v->age_ms > 0 && message->internal_date_ms <= 0) {
-        return PH_OK;
-    }
-    const uint64_t old_ms =
-        v->age_ms == 0 ? 0 : counted_from(v, (uint64_t)message->internal_date_ms) + v->age_ms;
+    const bool can_age = v->has_age && (v->age_ms == 0 || message->internal_date_ms > 0);
+    const uint64_t old_ms = !can_age ? UINT64_MAX
+                            : v->age_ms == 0
+                                ? 0
+                                : counted_from(v, (uint64_t)message->internal_date_ms) + v->age_ms;
     const uint64_t due_ms = later(old_ms, wait_ends_ms(v, &message->message_id, message->save_date_ms));
     if (due_ms < v->now_ms + v->grace_ms) {
         v->last_uid = later(v->last_uid, message->uid);
     }
-    if (due_ms < v->now_ms) {
+    if (due_ms < v->now_ms || v->follows_expires) {
         ph_array_push(&v->old,
                       (struct candidate){message->message_id, message->size == UINT64_MAX ? 0 : message->size,
-                                         message->save_date_ms > 0});
+                                         message->save_date_ms > 0, old_ms >= v->now_ms});
     } else if (old_ms < v->now_ms) {
         v->found.waiting++;
     }
@@ -148,8 +170,8 @@ static int take_message(const struct ph_message_viewed *message, void *ctx, stru
 static bool has_horizon(const struct visit *v)
 {
     const struct ph_expire_horizon *horizon = &v->folder->horizon;
-    return !v->e->options->is_dry_run && !v->e->options->restarts && horizon->age_ms == v->age_ms &&
-           horizon->wait_ms == v->wait_ms && horizon->read_ms <= v->now_ms &&
+    return !v->e->options->is_dry_run && !v->e->options->restarts && !v->follows_expires &&
+           horizon->age_ms == v->age_ms && horizon->wait_ms == v->wait_ms && horizon->read_ms <= v->now_ms &&
            v->now_ms < horizon->read_ms + v->grace_ms;
 }
 
@@ -164,34 +186,87 @@ static int read_messages(struct visit *v)
 
 /* ---- Deleting ---- */
 
+static struct ph_bytes unfolded(struct ph_bytes value, struct ph_arena *arena)
+{
+    char *text = ph_arena_strdup(arena, ph_bytes_first(value, DATE_BYTES_MAX));
+    for (char *c = text; (c = strpbrk(c, "\r\n\t")) != NULL;) {
+        *c = ' ';
+    }
+    return ph_bytes_str(text);
+}
+
+/* Sets *OUT_MS to the date in the Expires field, or to INT64_MAX. A message that is gone or damaged has none. */
+static int read_expires(struct visit *v, const struct ph_uuid *id, int64_t *out_ms)
+{
+    struct ph_expiry *e = v->e;
+    struct ph_message_reader reader;
+    struct ph_header_end end = {0};
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    struct ph_bytes value;
+    int result = ph_message_open(e->options->mailboxes, &e->access, &v->folder->mailbox, id, &reader, e->err);
+    for (size_t before = SIZE_MAX;
+         result == PH_OK && !end.is_found && before != text.len && text.len < HEADER_BYTES_MAX;) {
+        before = text.len;
+        result = ph_message_read(e->options->mailboxes, &reader, HEADER_PIECE_BYTES, &text, e->err);
+        ph_header_end_feed(&end, ph_bytes_from(ph_buf_view(&text), before));
+    }
+    if (result != PH_OK || !ph_header_find(ph_buf_view(&text), PH_BYTES("Expires"), &value) ||
+        !ph_mail_date_parse(unfolded(value, &v->arena), out_ms)) {
+        *out_ms = INT64_MAX;
+    }
+    ph_message_close(&reader);
+    ph_buf_fini(&text);
+    return result == PH_ENOTFOUND || result == PH_ECORRUPT ? PH_OK : result;
+}
+
+enum fate { STAYS, WAITS, EXPIRES };
+
+/* ROW is NULL if the listing has decided already. */
+static int decide(struct visit *v, const struct candidate *message, const struct ph_message_state *row,
+                  enum fate *out_fate)
+{
+    const int64_t saved_ms = row != NULL && row->row.has_save_date ? row->row.save_date_ms : 0;
+    int64_t expires_ms = INT64_MAX;
+    *out_fate = message->is_young                                                     ? STAYS
+                : row != NULL && wait_ends_ms(v, &message->id, saved_ms) >= v->now_ms ? WAITS
+                                                                                      : EXPIRES;
+    const int result =
+        *out_fate != EXPIRES && v->follows_expires ? read_expires(v, &message->id, &expires_ms) : PH_OK;
+    if (expires_ms < (int64_t)v->now_ms) {
+        const uint64_t arrived_ms = arrival_ms(v, &message->id, saved_ms);
+        const bool waits = v->e->options->follows_rules && expires_ms <= (int64_t)arrived_ms &&
+                           v->now_ms <= arrived_ms + (PH_EXPIRE_GRACE_DAYS * DAY_MS);
+        *out_fate = waits ? WAITS : EXPIRES;
+    }
+    return result;
+}
+
 /* Puts the ids of those candidates that have expired into IDS, and counts them. Missing save dates are read first. */
 static int confirm(struct visit *v, const struct candidate *batch, size_t count, struct ph_uuid *ids,
                    size_t *out_count)
 {
-    bool needs_rows = false;
+    bool needs_rows = v->follows_expires && v->e->options->follows_rules;
     for (size_t i = 0; i < count; i++) {
         ids[i] = batch[i].id;
         needs_rows |= v->wait_ms > 0 && !batch[i].has_save_date;
     }
     struct ph_message_state *rows = needs_rows ? ph_arena_alloc(&v->arena, count * sizeof *rows) : NULL;
-    const int result = rows == NULL ? PH_OK
-                                    : ph_store_message_state_get(v->e->walk.db, &v->folder->mailbox.id, ids,
-                                                                 count, &v->arena, rows, v->e->err);
+    int result = rows == NULL ? PH_OK
+                              : ph_store_message_state_get(v->e->walk.db, &v->folder->mailbox.id, ids, count,
+                                                           &v->arena, rows, v->e->err);
     *out_count = 0;
     for (size_t i = 0; result == PH_OK && i < count; i++) {
-        if (rows != NULL && !rows[i].exists) {
-            continue;
-        }
-        if (rows != NULL && rows[i].row.has_save_date &&
-            wait_ends_ms(v, &batch[i].id, rows[i].row.save_date_ms) >= v->now_ms) {
-            v->found.waiting++;
-        } else {
+        enum fate fate = STAYS;
+        result = rows == NULL || rows[i].exists ? decide(v, &batch[i], rows == NULL ? NULL : &rows[i], &fate)
+                                                : PH_OK;
+        v->found.waiting += fate == WAITS ? 1 : 0;
+        if (fate == EXPIRES) {
             ids[(*out_count)++] = batch[i].id;
             v->found.messages++;
             v->found.octets += batch[i].size;
         }
     }
-    return result;
+    return result == PH_OK && v->follows_expires ? ph_long_walk_pace(&v->e->walk, count, v->e->err) : result;
 }
 
 static int expire_batch(struct visit *v, const struct candidate *batch, size_t count)
@@ -247,7 +322,8 @@ static int expire_messages(struct visit *v)
         }
         result = result == PH_OK ? expire_batch(v, v->old.items + at, count) : result;
     }
-    return result == PH_OK && options->follows_rules && !options->is_dry_run && !has_horizon(v)
+    return result == PH_OK && options->follows_rules && !options->is_dry_run && !v->follows_expires &&
+                   !has_horizon(v)
                ? save_horizon(v)
                : result;
 }

@@ -121,7 +121,8 @@ def test_the_built_in_warning():
     text = first_warning(["--messages", "2"]).decode()
     assert re.search(
         r"\r\nFrom: Mail server <postmaster@\S+>\r\nTo: <alice@example.org>\r\nSubject: Your mailbox is 50% full\r\nDate: [^\r]+\r\n"
-        r"MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\nAuto-Submitted: auto-generated\r\n\r\n"
+        r"MIME-Version: 1.0\r\nAuto-Submitted: auto-generated\r\nContent-Type: text/plain; charset=utf-8\r\n"
+        r"Content-Transfer-Encoding: 7bit\r\n\r\n"
         r"Current quota usage of your account:\r\n\r\n    1 of 2 messages stored\r\n\r\nWhen the account is full, ", text), text
 
 

@@ -16,7 +16,7 @@ from support import delegation
 from support.dns import NameServer
 from support.posthouse import BINARY
 from support.process import until
-from support.site import DOMAIN, FLUSH, PASSWORD, SENTINEL, Site, letter
+from support.site import DOMAIN, PASSWORD, SENTINEL, Site, letter
 
 MARKER = "zebra"
 ACME, BANK = ("acme.test", "acme-shop.test"), ("bank.test", "bank-fund.test")
@@ -181,8 +181,7 @@ class TwoCustomers(Site):
         """Waits for all mail that earlier mail has caused. Replies and reports are made in order, and can cause others."""
         for _ in range(rounds):
             self.settle_queue()
-            assert self.transact(FLUSH, [SENTINEL], letter("flush", FLUSH), options=["NOTIFY=SUCCESS"])["DATA"][0] == 250
-            self.relay.messages.remove(until(lambda: next((one for one in self.relay.messages if one[1] == FLUSH), None)))
+            self.flush_notices()
         self.settle_queue()
 
     @contextlib.contextmanager

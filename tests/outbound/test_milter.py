@@ -4,6 +4,7 @@
 import concurrent.futures
 import contextlib
 import smtplib
+import ssl
 import struct
 import threading
 import time
@@ -16,6 +17,7 @@ from scripted_milter import CLOSE, SILENT, Milter, packet, texts
 from sending import PASSWORD, USER, inbox, submit
 
 from support import delegation, logins
+from support.client_certificates import root_ca, rule
 from support.problems import repairing
 from support.process import until
 from support.queue_admin import queued
@@ -76,6 +78,22 @@ def test_every_stage_is_reported_with_its_macros(make_milter, filtered):
     [stored] = inbox(server)
     assert stored.endswith(MESSAGE)
     assert milter.macros("E")["i"].encode() in stored
+
+
+@pytest.mark.parametrize("has_front", [False, True])
+def test_the_macros_name_a_verified_certificate(make_milter, make_server, tmp_path, has_front):
+    ca, milter = root_ca(tmp_path), make_milter()
+    holder = ca.issue("Ward 7")
+    listeners = [{"protocol": "smtp", "address": "127.0.0.1:0", "tls": "starttls", **rule(ca, "optional")}]
+    settings = {"milters": [{"address": milter.address}], "dns": {"resolvers": ["127.0.0.1"]}, "sandbox": {"front_process": has_front}}
+    server = make_server(settings=settings, listeners=listeners)
+    context = ssl.create_default_context(cafile=server.authority.certificate)
+    for expected in ([None, None], ["Ward 7", "Clinic CA"]):
+        with connection(server) as client:
+            client.starttls(context=context)
+            client.ehlo()
+            assert [milter.macros("H").get(name) for name in ("{cert_subject}", "{cert_issuer}")] == expected
+        context.load_cert_chain(holder.path, holder.key_path)
 
 
 def test_a_milter_selects_events_replies_and_macros(make_milter, filtered, tmp_path_factory):

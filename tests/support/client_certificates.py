@@ -7,8 +7,8 @@ import pathlib
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.x509.oid import AuthorityInformationAccessOID, ExtendedKeyUsageOID, NameOID
 
 PEM = serialization.Encoding.PEM
 DER = serialization.Encoding.DER
@@ -23,16 +23,24 @@ class Holder:
     """A certificate with its key. `path` also has the intermediate CAs."""
 
     certificate: x509.Certificate
-    key: ec.EllipticCurvePrivateKey
+    key: ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
     path: pathlib.Path
     key_path: pathlib.Path
     chain: bytes
 
-    def issue(self, name, *addresses, days=30, since=-10, is_ca=False, usage=ExtendedKeyUsageOID.CLIENT_AUTH):
+    def issue(self, name, *addresses, days=30, since=-10, is_ca=False, usage=ExtendedKeyUsageOID.CLIENT_AUTH, responder=None):
         extensions = [] if is_ca else [x509.ExtendedKeyUsage([usage])]
+        if responder:
+            access = x509.AccessDescription(AuthorityInformationAccessOID.OCSP, x509.UniformResourceIdentifier(responder))
+            extensions.append(x509.AuthorityInformationAccess([access]))
         if addresses:
             extensions.append(x509.SubjectAlternativeName([x509.RFC822Name(one) for one in addresses]))
         return _make(self.path.parent, name, self, extensions, (since, days), is_ca)
+
+    def issue_for_host(self, host, kind="P-256"):
+        """Returns a certificate that serves a mail server in both roles."""
+        usages = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH])
+        return _make(self.path.parent, host, self, [usages, x509.SubjectAlternativeName([x509.DNSName(host)])], (-10, 30), False, kind)
 
     def pem(self):
         return self.certificate.public_bytes(PEM)
@@ -45,8 +53,9 @@ class Holder:
         return builder.sign(self.key, hashes.SHA256()).public_bytes(encoding)
 
 
-def _make(directory, name, issuer, extensions, days, is_ca):
-    key = ec.generate_private_key(ec.SECP256R1())
+def _make(directory, name, issuer, extensions, days, is_ca, kind="P-256"):
+    curves = {"P-256": ec.SECP256R1, "brainpool": ec.BrainpoolP256R1}
+    key = rsa.generate_private_key(65537, 2048) if kind == "RSA" else ec.generate_private_key(curves[kind]())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     serial = x509.random_serial_number()
     builder = x509.CertificateBuilder(

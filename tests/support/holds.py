@@ -35,8 +35,9 @@ def imap(site, user):
     return Plain(site.twin.address("imap", "none"), user, PASSWORD)
 
 
-def literal(subject):
-    return b"{%d+}\r\n%s" % (len(letter(subject)), letter(subject))
+def literal(subject, fields=""):
+    text = letter(subject, fields=fields)
+    return b"{%d+}\r\n%s" % (len(text), text)
 
 
 def expunge(client):
@@ -167,6 +168,10 @@ class Deleter:
     def by_expire(self, name):
         self.store(name)
         self.site.run("expire", self.user, "--age", "30", "--mailbox", name, "--yes")
+
+    def by_expires_field(self, name):
+        self.client.command(b"APPEND INBOX " + literal(name, "Expires: 1 Jan 2001 00:00 +0000\r\n"))
+        self.site.run("expire", self.user, "--by-expires", "--yes")
 
     def by_retention_apply(self, name):
         """A rule waits for a day after a message was stored."""

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks of retention rules that hold on both engines. Each takes a Site. task/expire_contract_test.c covers the passing of time."""
 
+import email.utils
 import mailbox
 import poplib
 import time
@@ -11,7 +12,7 @@ from support.customers import ANN, BOB, imap
 from support.lists import Lists
 from support.process import until
 from support.damage import database
-from support.site import DOMAIN, PASSWORD
+from support.site import DOMAIN, PASSWORD, STRANGER, letter
 
 DAY_MS = 86400 * 1000
 SETTINGS = {"listeners": logins.listeners("smtp", "admin")}
@@ -128,4 +129,43 @@ def check_the_api(site):
     assert api.status("PUT", *path, body={"days": "30"}) == 403
 
 
-CHECKS = [check_precedence, check_rules_follow_their_owner, check_pop3_announces_the_period, check_the_api]
+def receive_expiring(site, *users):
+    """Stores messages with all kinds of Expires fields. Returns once the one called `lapsed` has expired after its arrival."""
+    def send(subject, fields):
+        assert site.send(STRANGER, users, letter(subject, fields=fields) + b"Expires: 1 Jan 2001 00:00 +0000\r\n").startswith("250")
+
+    send("none", "")
+    send("unreadable", "Expires: tomorrow\r\n")
+    send("future", "Expires: Fri, 1 Jan 2100 00:00:00 +0100\r\n")
+    send("stale", "X-Padding: a\r\n" * 2000 + "EXPIRES: Mon, 1 Jan 2001\r\n 00:00:00 GMT\r\n")
+    while True:
+        end = int(time.time()) + 3
+        send("lapsed", f"Expires: {email.utils.formatdate(end)}\r\n")
+        if time.time() < end:
+            break
+        site.run("search", "--subject", "lapsed", "--delete", "--yes")  # the machine was too slow
+    until(lambda: time.time() > end + 1)
+
+
+def check_a_rule_follows_the_expires_field(site):
+    site.add(ANN, BOB)
+    receive_expiring(site, ANN, BOB)
+    assert "90,expires" in site.refusal("retention", "set", ANN, "never,expires")
+    preview = site.json("retention", "set", DOMAIN, "1y, Expires")
+    assert (preview["expired"], preview["waiting"], rules(site.server)) == (2, 2, [f"{DOMAIN} * 365 expires"])
+    site.run("retention", "set", BOB, "365")
+    site.run("retention", "apply", "--yes")
+    assert site.inbox(ANN) == ["future", "none", "stale", "unreadable"] and len(site.inbox(BOB)) == 5
+
+
+def check_the_james_route_follows_the_expires_field(site):
+    site.add(ANN, BOB)
+    receive_expiring(site, ANN, BOB)
+    api = Lists(site.server)
+    assert api.status("DELETE", "messages") == 400
+    site.run("task", "await", api.request("DELETE", "messages", byExpiresHeader="", olderThan="1d")["taskId"])
+    site.run("task", "await", api.request("DELETE", "messages", byExpiresHeader="", user=ANN)["taskId"])
+    assert site.inbox(ANN) == ["future", "none", "unreadable"] and len(site.inbox(BOB)) == 5
+
+
+CHECKS = [check for name, check in list(globals().items()) if name.startswith("check_")]

@@ -191,15 +191,26 @@ class Site:
         return sorted(map(subject_of, self.folders(user)[folder]))
 
     def flush(self):
-        """Waits for the replies and reports that earlier mail has caused. They are made in order, and this one is the last."""
+        """Waits for the replies and reports that earlier mail has caused."""
         if not self.has_sentinel:
             self.server.domain_add(SENTINEL.split("@")[1])
             self.add(SENTINEL)
+        self.settle("held", "deferred", "quarantined")
+        self.flush_notices()
+        self.settle("held", "deferred", "quarantined")
+
+    def flush_notices(self):
+        """Vacation replies and notifications are made in order, so this waits for one more."""
+
+        def count():
+            return sum(event["to"] == SENTINEL for event in self.server.events("sieve-notice"))
+
+        if not self.has_sentinel:
+            self.put_script(SENTINEL, f'require "enotify"; notify :message "flush" "mailto:{SENTINEL}";')
             self.has_sentinel = True
-        self.settle("held", "deferred", "quarantined")
-        assert self.send(FLUSH, [SENTINEL], letter("flush", FLUSH), options=["NOTIFY=SUCCESS"]).startswith("250")
-        self.relay.messages.remove(until(lambda: next((one for one in self.relay.messages if one[1] == FLUSH), None)))
-        self.settle("held", "deferred", "quarantined")
+        before = count()
+        assert self.send(FLUSH, [SENTINEL], letter("flush", FLUSH)).startswith("250")
+        until(lambda: count() > before)
 
     def queue(self, *filters):
         return self.json("queue", "list", *filters)

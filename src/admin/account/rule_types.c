@@ -11,6 +11,7 @@
 #include "base/quantity.h"
 #include "base/text/spelling.h"
 #include "delivery/expand/recipient.h"
+#include "delivery/language/choice.h"
 #include "delivery/policy/retention.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
@@ -309,6 +310,27 @@ static int parse_journal(const struct ph_rule_job *job, struct ph_bytes text, st
                : result;
 }
 
+static int parse_language(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
+{
+    struct ph_catalogs *catalogs = ph_deliveries_catalogs(job->admin->deliveries);
+    struct ph_wording wording;
+    char tag[PH_LANGUAGE_TAG_MAX];
+    if (ph_language_tag(text, tag) && ph_catalogs_find(catalogs, text, &wording)) {
+        rule->value = ph_arena_bytes(job->arena, ph_bytes_str(tag));
+        return PH_OK;
+    }
+    json_t *names = ph_catalogs_names(catalogs);
+    const char *known = "";
+    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
+        known = ph_arena_printf(job->arena, "%s%s%s", known, known[0] == '\0' ? "" : ", ",
+                                json_object_iter_key(at));
+    }
+    json_decref(names);
+    return ph_fail(job->err, PH_EINVALID,
+                   "language: expected one of %.120s, found %s; texts.catalogs adds others", known,
+                   quoted(job, text));
+}
+
 static int parse_setting(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
 {
     const struct ph_setting_info *setting = find_setting(rule->key);
@@ -318,6 +340,9 @@ static int parse_setting(const struct ph_rule_job *job, struct ph_bytes text, st
     }
     if (strcmp(setting->values, PH_SETTING_ADDRESS) == 0) {
         return parse_journal(job, text, rule);
+    }
+    if (strcmp(setting->values, PH_SETTING_TAG) == 0) {
+        return parse_language(job, text, rule);
     }
     if (strcmp(setting->values, PH_SETTING_NUMBER) != 0) {
         return parse_word(job, setting->name, setting->values, text, rule);
@@ -344,19 +369,29 @@ static int parse_deputy_access(const struct ph_rule_job *job, struct ph_bytes te
     return PH_OK;
 }
 
+/* "expires" may stand alone, or follow the period after a space or a comma. */
 static int parse_days(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
 {
+    const struct ph_bytes word = PH_BYTES(PH_RETENTION_EXPIRES);
+    const bool has_expires =
+        text.len >= word.len && ph_bytes_ieq(ph_bytes_from(text, text.len - word.len), word);
+    struct ph_bytes period = has_expires ? ph_bytes_trim(ph_bytes_first(text, text.len - word.len)) : text;
     uint64_t number = 0;
+    period.len -= has_expires && period.len > 1 && period.ptr[period.len - 1] == ',' ? 1 : 0;
     const bool is_valid =
-        ph_quantity_parse(text, "days", &number) == PH_QUANTITY_OK && number <= PH_RETENTION_DAYS_MAX;
+        ph_quantity_parse(period, "days", &number) == PH_QUANTITY_OK && number <= PH_RETENTION_DAYS_MAX;
     const unsigned days = is_valid ? (unsigned)number : 0;
-    if (days == 0 && !ph_bytes_ieq(text, PH_BYTES(PH_RETENTION_NEVER))) {
+    if (days == 0 && (has_expires ? period.len > 0 : !ph_bytes_ieq(text, PH_BYTES(PH_RETENTION_NEVER)))) {
         return ph_fail(
             job->err, PH_EINVALID,
-            "expected a number of days from 1 to %d, a period such as 2w or 1y, or never, found %s",
+            "expected a number of days from 1 to %d, a period such as 2w or 1y, or never, found %s; "
+            "the Expires field is followed with expires, or with both as in 90,expires",
             PH_RETENTION_DAYS_MAX, quoted(job, text));
     }
-    rule->value = ph_bytes_str(days == 0 ? PH_RETENTION_NEVER : ph_arena_printf(job->arena, "%u", days));
+    rule->value = ph_bytes_str(
+        days > 0      ? ph_arena_printf(job->arena, "%u%s", days, has_expires ? " " PH_RETENTION_EXPIRES : "")
+        : has_expires ? PH_RETENTION_EXPIRES
+                      : PH_RETENTION_NEVER);
     return PH_OK;
 }
 
@@ -383,11 +418,6 @@ static bool is_strict_setting(const struct ph_rule *rule)
 {
     const struct ph_setting_info *setting = find_setting(rule->key);
     return setting != NULL && !setting->is_of_domain && !ph_policy_is_weakest(rule);
-}
-
-static bool has_period(const struct ph_rule *rule)
-{
-    return ph_retention_days(rule) > 0;
 }
 
 /* The route of a domain covers only its unknown users. */

@@ -67,6 +67,7 @@ static const struct {
 } own_settings[] = {
     {PH_SETTING_SPAM, NULL},
     {PH_SETTING_HOLD_NOTICE, NULL},
+    {PH_SETTING_LANGUAGE, NULL},
     {PH_SETTING_SPAM_FORWARDING, "never"},
     {PH_SETTING_OUTSIDE_FORWARDING, "deny"},
 };

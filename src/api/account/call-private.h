@@ -47,6 +47,10 @@ ph_account_handler ph_account_sign_in, ph_account_sign_out, ph_account_get, ph_a
 ph_account_handler ph_account_invitation, ph_account_invitation_accept;
 ph_account_handler ph_account_second_factor, ph_account_second_factor_on, ph_account_second_factor_off,
     ph_account_recovery_codes;
+/* language.c */
+ph_account_handler ph_account_texts, ph_account_language_put;
+/* Adds the user's own language, if any, and the one that their mail is written in to the answer. */
+void ph_account_add_language(struct ph_account_call *call);
 /* sso.c */
 ph_account_handler ph_account_sso, ph_account_sso_start, ph_account_sso_finish;
 /* programs.c */

@@ -1,6 +1,7 @@
 // Requests and forms. The session token is kept per tab and sent in a header, so no other site can make a request with it.
 
 import { cardForm, sentence } from "./password_form.js";
+import { t } from "./texts.js";
 
 export { card, checkbox, dateTime, field, paragraph } from "./page.js";
 
@@ -28,7 +29,7 @@ export async function request(method, path, body) {
   const token = session.get();
   const headers = { "Content-Type": "application/json", ...(token ? { Authorization: `Bearer ${token}` } : {}) };
   const response = await fetch(`api/${path}`, { method, headers, body: JSON.stringify(body), credentials: "omit" }).catch(() => {
-    throw new Error("The server cannot be reached. Check your connection and try again.");
+    throw new Error(t("The server cannot be reached. Check your connection and try again."));
   });
   const answer = await response.json().catch(() => null);
   if (response.ok && answer !== null) return answer;

@@ -2,6 +2,7 @@
 
 import { checkbox, dateTime, field, form, paragraph, report, request } from "./client.js";
 import { button, element, octets } from "./page.js";
+import { t, tCount } from "./texts.js";
 
 // Returns the local date of an instant as a date input writes it.
 function dayOf(instant, shiftMs = 0) {
@@ -21,16 +22,16 @@ function midnight(day, days = 0) {
 export async function outOfOffice() {
   const saved = await request("GET", "out-of-office");
   const [first, last] = [dayOf(saved.from), dayOf(saved.until, -1)];
-  return [paragraph("Each sender gets this reply at most once a week."), form([
-    checkbox("enabled", "Send an automatic reply", saved.enabled),
-    field("first", "First day", { type: "date", max: "9998-12-31", value: first, hint: "Leave empty to start now." }),
-    field("last", "Last day", { type: "date", max: "9998-12-31", value: last, hint: "Leave empty to reply until you turn it off." }),
-    field("subject", "Subject", { value: saved.subject ?? "" }),
-    field("text", "Message", {
+  return [paragraph(t("Each sender gets this reply at most once a week.")), form([
+    checkbox("enabled", t("Send an automatic reply"), saved.enabled),
+    field("first", t("First day"), { type: "date", max: "9998-12-31", value: first, hint: t("Leave empty to start now.") }),
+    field("last", t("Last day"), { type: "date", max: "9998-12-31", value: last, hint: t("Leave empty to reply until you turn it off.") }),
+    field("subject", t("Subject"), { value: saved.subject ?? "" }),
+    field("text", t("Message"), {
       rows: 6, value: saved.text ?? "",
-      hint: saved.has_html ? "Your mail program saved a formatted version. Changing this text replaces it." : undefined,
+      hint: saved.has_html ? t("Your mail program saved a formatted version. Changing this text replaces it.") : undefined,
     }),
-  ], "Save", async (data) => {
+  ], t("Save"), async (data) => {
     // A mail program may have set a time of day, which stays unless the date is changed.
     await request("PUT", "out-of-office", {
       enabled: data.has("enabled"),
@@ -39,7 +40,7 @@ export async function outOfOffice() {
       subject: data.get("subject"),
       text: data.get("text"),
     });
-    report(data.has("enabled") ? "Saved. The automatic reply is on." : "Saved. The automatic reply is off.");
+    report(data.has("enabled") ? t("Saved. The automatic reply is on.") : t("Saved. The automatic reply is off."));
   })];
 }
 
@@ -51,53 +52,54 @@ function addressesIn(text) {
 export async function forwarding() {
   const saved = await request("GET", "forwarding");
   return [
-    paragraph("New mail is sent on to these addresses. Leave the list empty to turn forwarding off."),
-    !saved.allows_outside && paragraph("On this server you can only add addresses of your own organisation, and those that your administrator has allowed."),
+    paragraph(t("New mail is sent on to these addresses. Leave the list empty to turn forwarding off.")),
+    !saved.allows_outside && paragraph(t("On this server you can only add addresses of your own organisation, and those that your administrator has allowed.")),
     form([
-      field("targets", "Forward to", { rows: 3, value: saved.targets.join("\n"), hint: "One address per line.", autocapitalize: "none", spellcheck: "false" }),
-      checkbox("keep", "Keep a copy in my mailbox", saved.keep_copy),
-    ], "Save", async (data) => {
+      field("targets", t("Forward to"), { rows: 3, value: saved.targets.join("\n"), hint: t("One address per line."), autocapitalize: "none", spellcheck: "false" }),
+      checkbox("keep", t("Keep a copy in my mailbox"), saved.keep_copy),
+    ], t("Save"), async (data) => {
       const now = await request("PUT", "forwarding", { targets: addressesIn(data.get("targets")), keep_copy: data.has("keep") });
-      report(now.targets.length === 0 ? "Saved. Forwarding is off."
-        : `Saved. Mail is forwarded${now.keep_copy ? ", and you keep a copy" : " without a copy in your mailbox"}.`);
+      report(now.targets.length === 0 ? t("Saved. Forwarding is off.")
+        : now.keep_copy ? t("Saved. Mail is forwarded, and you keep a copy.") : t("Saved. Mail is forwarded without a copy in your mailbox."));
     }),
   ];
 }
 
 function deletedList({ messages, total }, reload) {
   const rows = messages.map((message, index) => element("li", {}, checkbox("message", [
-    message.subject || "(no subject)",
+    message.subject || t("(no subject)"),
     element("small", {}, message.from),
-    element("small", {}, `Deleted from ${message.mailbox} on ${dateTime(message.deleted)}, ${octets(message.octets)}`),
+    element("small", {}, t("Deleted from {{folder}} on {{date}}, {{size}}", { folder: message.mailbox, date: dateTime(message.deleted), size: octets(message.octets) })),
   ], false, index)));
   const list = element("ul", { class: "items" }, rows);
   return form([
-    total > messages.length ? paragraph(`These are the ${messages.length} most recently deleted of ${total} messages. Search to find others.`) : null,
-    button("Select all", () => list.querySelectorAll("input").forEach((input) => { input.checked = true; })),
+    total > messages.length ? paragraph(t("These are the {{count}} most recently deleted of {{total}} messages. Search to find others.", { count: messages.length, total })) : null,
+    button(t("Select all"), () => list.querySelectorAll("input").forEach((input) => { input.checked = true; })),
     list,
-  ], "Restore selected", async (data) => {
+  ], t("Restore selected"), async (data) => {
     const chosen = data.getAll("message").map((index) => ({ id: messages[index].id, mailbox: messages[index].mailbox }));
-    if (chosen.length === 0) throw new Error("Select at least one message.");
+    if (chosen.length === 0) throw new Error(t("Select at least one message."));
     const { restored } = await request("POST", "deleted/restore", { messages: chosen });
     await reload();
-    report(restored === 1 ? "Restored 1 message." : `Restored ${restored} messages.`);
+    report(tCount(restored, "Restored {{count}} message.", "Restored {{count}} messages."));
   });
 }
 
 export async function deleted(account) {
   if (account.vault_days === 0) {
-    return [paragraph("This server does not keep deleted mail. Look in your Trash folder, or ask your administrator for a backup.")];
+    return [paragraph(t("This server does not keep deleted mail. Look in your Trash folder, or ask your administrator for a backup."))];
   }
   const results = element("div");
   async function search(text) {
     const found = await request("POST", "deleted/search", { text });
     results.replaceChildren(found.total > 0 ? deletedList(found, () => search(text))
-      : paragraph(text ? "No deleted message matches." : "There are no deleted messages."));
+      : paragraph(text ? t("No deleted message matches.") : t("There are no deleted messages.")));
   }
   await search("");
   return [
-    paragraph(`Deleted messages are kept for ${account.vault_days === 1 ? "one day" : `${account.vault_days} days`}. A restored message returns to the folder it was deleted from.`),
-    form([field("text", "Sender or subject", { type: "search" })], "Search", (data) => search(data.get("text").trim())),
+    paragraph(tCount(account.vault_days, "Deleted messages are kept for one day.", "Deleted messages are kept for {{count}} days."), " ",
+      t("A restored message returns to the folder it was deleted from.")),
+    form([field("text", t("Sender or subject"), { type: "search" })], t("Search"), (data) => search(data.get("text").trim())),
     results,
   ];
 }

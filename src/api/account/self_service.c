@@ -33,7 +33,9 @@ static const struct route {
     {"DELETE", "api/session", ph_account_sign_out},
     {"POST", "api/invitation", ph_account_invitation},
     {"POST", "api/invitation/accept", ph_account_invitation_accept},
+    {"POST", "api/texts", ph_account_texts},
     {"GET", "api/account", ph_account_get},
+    {"PUT", "api/language", ph_account_language_put},
     {"POST", "api/password", ph_account_change_password},
     {"GET", "api/second-factor", ph_account_second_factor},
     {"POST", "api/second-factor", ph_account_second_factor_on},
@@ -148,7 +150,7 @@ static const struct route *find_route(const struct ph_http_request *request)
     return NULL;
 }
 
-static const struct ph_console_file *find_file(const struct ph_http_request *request)
+static const struct ph_embedded_file *find_file(const struct ph_http_request *request)
 {
     const bool is_read = strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0;
     for (size_t i = 0; is_read && i < ph_account_file_count; i++) {
@@ -163,7 +165,8 @@ static bool needs_session(const struct route *route)
 {
     return route->run != ph_account_sign_in && route->run != ph_account_sso &&
            route->run != ph_account_sso_start && route->run != ph_account_sso_finish &&
-           route->run != ph_account_invitation && route->run != ph_account_invitation_accept;
+           route->run != ph_account_invitation && route->run != ph_account_invitation_accept &&
+           route->run != ph_account_texts;
 }
 
 static bool has_body(const struct route *route)
@@ -260,7 +263,7 @@ static int parse_body(struct ph_account_call *call)
 
 static void answer_file(const struct ph_http_request *request, struct ph_http_response *response)
 {
-    const struct ph_console_file *file = find_file(request);
+    const struct ph_embedded_file *file = find_file(request);
     if (file == NULL || is_redirect(request)) {
         respond(response, HTTP_FOUND, NULL, PH_BYTES(""));
         ph_http_response_add(response, "Location", PAGE + 1); /* relative, for a proxy with a path prefix */

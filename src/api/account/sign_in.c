@@ -81,6 +81,7 @@ int ph_account_get(struct ph_account_call *call)
                                          ph_account_string(name), "can_change_password", !is_in_directory,
                                          "password_min_length", (int)call->service->password_min_length,
                                          "vault_days", (int)call->admin->vault_days));
+        ph_account_add_language(call);
         json_object_set_new(
             call->answer, "needs_app_password",
             json_boolean(ph_second_factor_of(call->admin->accounts, user) != PH_SECOND_FACTOR_NONE));

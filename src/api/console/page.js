@@ -1,5 +1,7 @@
 // What the views of the console and of the self-service page are made of. Text is always set as text, never as HTML.
 
+import { locale, t } from "./texts.js";
+
 // These characters would reverse the text that follows them, which may be an address that the reader relies on.
 const DIRECTION_CONTROLS = /[\u202a-\u202e\u2066-\u2069]/g;
 
@@ -21,7 +23,7 @@ export function element(name, attributes = {}, ...children) {
 
 export const number = (value) => new Intl.NumberFormat("en").format(value);
 export const counted = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
-export const dateTime = (text) => new Date(text).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
+export const dateTime = (text) => new Date(text).toLocaleString(locale(), { dateStyle: "medium", timeStyle: "short" });
 export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 export function octets(count) {
@@ -29,7 +31,8 @@ export function octets(count) {
   let at = 0;
   let value = count;
   for (; value >= 1024 && at < units.length - 1; at++) value /= 1024;
-  return `${value.toFixed(at === 0 || value >= 100 ? 0 : 1)} ${units[at]}`;
+  const digits = at === 0 || value >= 100 ? 0 : 1;
+  return `${value.toLocaleString(locale() ?? "en", { minimumFractionDigits: digits, maximumFractionDigits: digits, useGrouping: false })} ${units[at]}`;
 }
 
 // Shows an RFC 3339 date in the browser's time zone, or else OTHERWISE. The current year is left out.
@@ -162,6 +165,6 @@ export function modal(label, content) {
 // Resolves to whether the user is sure.
 export function confirmed(question, verb) {
   const dialog = modal(question, element("form", { method: "dialog" }, paragraph(question),
-    actions(element("button", { value: "" }, "Cancel"), element("button", { value: "yes", class: "grave" }, verb))));
+    actions(element("button", { value: "" }, t("Cancel")), element("button", { value: "yes", class: "grave" }, verb))));
   return new Promise((resolve) => { dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes")); });
 }

@@ -2,6 +2,7 @@
 
 import { element, field } from "./page.js";
 import { ssoButton } from "./sso.js";
+import { t, tError } from "./texts.js";
 
 // ACTION gets the FormData and the form. Its error appears above the button, and the input stays.
 export function cardForm(children, verb, action) {
@@ -23,7 +24,10 @@ export function cardForm(children, verb, action) {
 }
 
 // Texts that start with an address keep its spelling.
-export const sentence = (text) => `${/^\S*@/.test(text) ? text : text[0].toUpperCase() + text.slice(1)}.`;
+export function sentence(error) {
+  const text = tError(error);
+  return `${/^\S*@/.test(text) ? text : text[0].toUpperCase() + text.slice(1)}.`;
+}
 
 // Returns an element that gets the button for single sign-on, if the server offers that.
 export function ssoSlot(base) {
@@ -35,16 +39,16 @@ export function ssoSlot(base) {
 // Posts the credentials to URL, and asks for a code if the server wants one. SIGNED_IN gets the server's answer.
 export function passwordForm(url, signedIn) {
   const plain = { autocapitalize: "none", spellcheck: "false" };
-  const code = field("code", "Code", { ...plain, autocomplete: "one-time-code", hint: "From your authenticator app, or a recovery code." });
+  const code = field("code", t("Code"), { ...plain, autocomplete: "one-time-code", hint: t("From your authenticator app, or a recovery code.") });
   code.hidden = true;
   return cardForm([
-    field("user", "Email address", { ...plain, required: true, autocomplete: "username", inputmode: "email" }),
-    field("password", "Password", { required: true, type: "password", autocomplete: "current-password" }),
+    field("user", t("Email address"), { ...plain, required: true, autocomplete: "username", inputmode: "email" }),
+    field("password", t("Password"), { required: true, type: "password", autocomplete: "current-password" }),
     code,
-  ], "Sign in", async (data, made) => {
+  ], t("Sign in"), async (data, made) => {
     const body = JSON.stringify({ user: data.get("user").trim(), password: data.get("password"), code: data.get("code").trim() });
     const response = await fetch(url, { method: "POST", headers: { "Content-Type": "application/json" }, body, credentials: "omit" }).catch(() => {
-      throw new Error("The server cannot be reached. Check your connection and try again.");
+      throw new Error(t("The server cannot be reached. Check your connection and try again."));
     });
     const answer = await response.json().catch(() => ({}));
     if (answer.token) return signedIn(answer);

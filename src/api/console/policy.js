@@ -17,6 +17,7 @@ const SETTINGS = [
   ["total-per-day", "Recipients per domain and day", "a number"],
   ["journal", "Journal", "an address or none", "an address in your domains"],
   ["hold-notice", "Notices of held mail", "on or off", "on or off"],
+  ["language", "Language", "such as de, en or fr", "such as de, en or fr"],
 ];
 
 const settingOptions = () => SETTINGS.map(([key, title, ...values]) => [key, title, values[isLimited() ? 1 : 0]])

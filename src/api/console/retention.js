@@ -7,6 +7,8 @@ import { ruleList, scopeField, scopeText } from "./rules.js";
 import { ask, get, path, query } from "./server.js";
 import { isLimited, may, session } from "./session.js";
 
+const PERIODS = { never: "No limit", expires: "Until its Expires field" };
+
 const ALL_MAILBOXES = "*";
 
 function estimate({ expired = 0, octets: size = 0, waiting, partial, warning }) {
@@ -30,11 +32,12 @@ const rules = ruleList({
   columns: [
     ["Applies to", (rule) => scopeText(rule.name), "title"],
     ["Mailbox", (rule) => (rule.mailbox === ALL_MAILBOXES || !rule.mailbox ? "All mailboxes" : brief(rule.mailbox))],
-    ["Kept for", (rule) => (rule.days === "never" ? "No limit" : counted(Number(rule.days), "day"))],
+    ["Kept for", (rule) => rule.days.split(" ").map((word) => PERIODS[word] ?? counted(Number(word), "day")).join(", or ")],
   ],
   add: () => ["retention set", "Add rule", {
     fields: [scopeField("name"), ["mailbox", "Mailbox", { required: false, hint: "A name, or a special use such as \\Trash or \\Junk. Leave empty for all." }],
-      ["days", "Days to keep", { pattern: "\\d+|never", hint: "A number, or never for an exemption." }]],
+      ["days", "Days to keep", { pattern: "\\d+|never|(\\d+[ ,])?expires",
+        hint: "A number, or never for an exemption. With expires, or 90 expires, the Expires field of a message counts." }]],
     ...withEstimate(({ name, mailbox, days }, dryRun) => ask("PUT", ruleRoute(name, mailbox, dryRun), { days })),
   }],
   remove: ({ name, mailbox }) => ["retention remove", "Remove", withEstimate((_, dryRun) => ask("DELETE", ruleRoute(name, mailbox, dryRun)))],

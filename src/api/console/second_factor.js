@@ -1,7 +1,8 @@
 // The signed-in user's second factor: a section of both the console and the self-service page.
 
-import { actions, button, card, counted, element, field, notice, paragraph, present } from "./page.js";
+import { actions, button, card, element, field, notice, paragraph, present } from "./page.js";
 import { cardForm } from "./password_form.js";
+import { t, tCount, tNodes } from "./texts.js";
 
 const QUIET_ZONE = 4; // modules of white that a scanner needs around the code
 const MODULE_PIXELS = 4;
@@ -18,29 +19,29 @@ function qrCode(rows) {
     ({ 0: run, index }) => `M${index + QUIET_ZONE} ${y + QUIET_ZONE}h${run.length}v1h-${run.length}z`));
   const picture = draw("svg", {
     viewBox: `0 0 ${size} ${size}`, width: size * MODULE_PIXELS, height: size * MODULE_PIXELS,
-    "shape-rendering": "crispEdges", role: "img", "aria-label": "QR code for your authenticator app",
+    "shape-rendering": "crispEdges", role: "img", "aria-label": t("QR code for your authenticator app"),
   });
   picture.append(draw("rect", { width: size, height: size, fill: "#fff" }), draw("path", { d: runs.join(""), fill: "#000" }));
   return picture;
 }
 
-const passwordField = () => field("password", "Your password", { required: true, type: "password", autocomplete: "current-password" });
+const passwordField = () => field("password", t("Your password"), { required: true, type: "password", autocomplete: "current-password" });
 
 function setupForm({ secret, uri, qr }, change) {
   return cardForm([
-    element("h2", {}, "Set up an authenticator app"),
-    notice("warning", "Your password will stop working in mail programs. Give each of them an app password instead."),
-    paragraph("Scan this with the app, ", element("a", { href: uri }, "open it on this device"), ", or enter the key by hand."),
+    element("h2", {}, t("Set up an authenticator app")),
+    notice("warning", t("Your password will stop working in mail programs. Give each of them an app password instead.")),
+    paragraph(tNodes("Scan this with the app, {{link}}, or enter the key by hand.", { link: element("a", { href: uri }, t("open it on this device")) })),
     qr.length > 0 && qrCode(qr),
     element("p", { class: "secret" }, secret.match(/.{4}/g).join(" ")),
-    field("code", "Code from the app", { required: true, autocomplete: "one-time-code", inputmode: "numeric" }),
+    field("code", t("Code from the app"), { required: true, autocomplete: "one-time-code", inputmode: "numeric" }),
     passwordField(),
-  ], "Turn on", (data) => change("", { secret, code: data.get("code"), password: data.get("password") }));
+  ], t("Turn on"), (data) => change("", { secret, code: data.get("code"), password: data.get("password") }));
 }
 
-const codesCard = (codes, saved) => card("Recovery codes",
-  paragraph("Keep these in a safe place, away from your phone. Each signs you in once without the app. They are not shown again."),
-  element("pre", {}, codes.join("\n")), actions(button("I have saved them", saved)));
+const codesCard = (codes, saved) => card(t("Recovery codes"),
+  paragraph(t("Keep these in a safe place, away from your phone. Each signs you in once without the app. They are not shown again.")),
+  element("pre", {}, codes.join("\n")), actions(button(t("I have saved them"), saved)));
 
 // Resolves to an element that keeps itself up to date.
 //   request(method, suffix, body) asks the page's second-factor route, and setToken(token) replaces the page's session.
@@ -63,7 +64,7 @@ export async function secondFactorSection({ request, setToken, finished }) {
   }
 
   function step(form) {
-    show(form, button("Cancel", reload));
+    show(form, button(t("Cancel"), reload));
     form.querySelector("input").focus();
   }
 
@@ -73,17 +74,17 @@ export async function secondFactorSection({ request, setToken, finished }) {
   async function load() {
     const { method, setup, recovery_codes_left: left } = await request("GET", "");
     if (method === "oidc") {
-      show(paragraph("You sign in through your organisation, which manages your second factor. Your password does not work here or in mail programs."));
+      show(paragraph(t("You sign in through your organisation, which manages your second factor. Your password does not work here or in mail programs.")));
     } else if (method === "none") {
-      show(paragraph("With a second factor, signing in also needs a code from your phone, so a stolen password is not enough."), setupForm(setup, change));
+      show(paragraph(t("With a second factor, signing in also needs a code from your phone, so a stolen password is not enough.")), setupForm(setup, change));
     } else {
-      show(card("The second factor is on",
-        paragraph("Signing in needs a code from your authenticator app. Mail programs need an app password."),
-        element("p", { class: left < 3 ? "warning" : null }, `You have ${counted(left, "recovery code")} left.`),
+      show(card(t("The second factor is on"),
+        paragraph(t("Signing in needs a code from your authenticator app. Mail programs need an app password.")),
+        element("p", { class: left < 3 ? "warning" : null }, tCount(left, "You have {{count}} recovery code left.", "You have {{count}} recovery codes left.")),
         actions(
-          button("New recovery codes", () => withPassword("Create new codes", "Your old recovery codes will stop working.", "/recovery-codes")),
-          button("Move to another app", () => step(setupForm(setup, change))),
-          button("Turn off", () => withPassword("Turn off", "Your password alone will open your account again.", "/off"), true))));
+          button(t("New recovery codes"), () => withPassword(t("Create new codes"), t("Your old recovery codes will stop working."), "/recovery-codes")),
+          button(t("Move to another app"), () => step(setupForm(setup, change))),
+          button(t("Turn off"), () => withPassword(t("Turn off"), t("Your password alone will open your account again."), "/off"), true))));
     }
   }
 

@@ -2,6 +2,7 @@
 // The flow's secret stays in this tab, so a link from someone else's sign-in cannot finish here.
 
 import { element } from "./page.js";
+import { t, tError } from "./texts.js";
 
 const FLOW = `posthouse-sso ${location.pathname}`;
 let problem = ""; // of the last attempt; the next button shows it
@@ -10,11 +11,11 @@ async function call(base, method, path, body) {
   const response = await fetch(`${base}session/sso${path}`, {
     method, headers: { "Content-Type": "application/json" }, body: JSON.stringify(body), credentials: "omit",
   }).catch(() => {
-    throw new Error("The server cannot be reached. Check your connection and try again.");
+    throw new Error(t("The server cannot be reached. Check your connection and try again."));
   });
   const answer = await response.json().catch(() => null);
   if (response.ok && answer !== null) return answer;
-  const text = answer?.error ?? answer?.detail ?? `the server answered with status ${response.status}`;
+  const text = tError(answer?.error ?? answer?.detail ?? `the server answered with status ${response.status}`);
   throw new Error(`${text[0].toUpperCase()}${text.slice(1)}.`);
 }
 
@@ -33,7 +34,7 @@ export async function ssoButton(base) {
       error.textContent = failure.message;
     }
   }
-  return element("div", { class: "card" }, element("button", { type: "button", onclick: start }, "Use single sign-on"), error);
+  return element("div", { class: "card" }, element("button", { type: "button", onclick: start }, t("Use single sign-on")), error);
 }
 
 // Resolves to a session token if the provider has just sent the browser back and the server accepts that, and otherwise to null.
@@ -44,9 +45,9 @@ export async function finishSso(base) {
   sessionStorage.removeItem(FLOW);
   history.replaceState(null, "", location.pathname + (begun?.place ?? ""));
   if (begun === null) {
-    problem = "This sign-in did not begin in this tab, or at this address. Try again.";
+    problem = t("This sign-in did not begin in this tab, or at this address. Try again.");
   } else if (!query.has("code")) {
-    problem = `The identity provider did not sign you in (${(query.get("error") ?? "no reason given").slice(0, 60)}).`;
+    problem = t("The identity provider did not sign you in ({{reason}}).", { reason: (query.get("error") ?? t("no reason given")).slice(0, 60) });
   } else {
     try {
       return (await call(base, "POST", "", { flow: begun.flow, state: query.get("state"), code: query.get("code") })).token;

@@ -108,7 +108,8 @@ static int check_options(const struct ph_cli_call *call, struct ph_error *err)
         }
     }
     for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
-        if (ph_cli_requires(call->command, i) && !call->options[i]) {
+        const bool is_replaced = i == PH_CLI_AGE && call->options[PH_CLI_BY_EXPIRES];
+        if (ph_cli_requires(call->command, i) && !call->options[i] && !is_replaced) {
             return ph_fail(err, PH_EINVALID, "%s: %s is required", call->command->name,
                            ph_cli_option_infos[i].name);
         }

@@ -104,6 +104,11 @@ static void check_client_certificate(struct ph_config_document *document, int li
             document, listener, index, "client_certificate",
             "expected optional or required because client_ca_file, client_crl_file or sasl_external is set");
     }
+    const bool has_ocsp = !ph_bytes_eq(text_of(document, listener, "client_ocsp", "off"), PH_BYTES("off"));
+    if (!is_on && has_ocsp) {
+        refuse_key(document, listener, index, "client_certificate",
+                   "expected optional or required because client_ocsp is set");
+    }
     if (is_on && !has_ca) {
         refuse_key(document, listener, index, "client_ca_file",
                    "expected a file because of client_certificate: the system's CAs are never used");
@@ -388,6 +393,12 @@ void ph_config_check_agreement(struct ph_config_document *document)
     check_source(document, "source_ipv6", AF_INET6);
     if (says(document, "outbound", "mode", "relay")) {
         need(document, "outbound", "relay_host", "outbound.mode: relay");
+    }
+    if (says(document, "smtp", "strict_senders", "true") &&
+        says(document, "smtp", "send_as_others", "true")) {
+        ph_config_document_problem(document, find_key(document, "smtp", "send_as_others"),
+                                   "smtp.send_as_others",
+                                   "expected false because smtp.strict_senders is true");
     }
     check_acme(document);
     check_history(document);

@@ -13,11 +13,12 @@
 #include "app/config/client_cas.h"
 #include "app/config/route_warnings.h"
 #include "app/config/table.h"
+#include "app/config/tls_settings.h"
 #include "app/server/router.h"
 #include "app/storage/cassandra.h"
+#include "app/storage/layers.h"
 #include "app/storage/ldap.h"
 #include "app/storage/s3.h"
-#include "base/mem.h"
 #include "base/spool_encryption.h"
 #include "net/x509_file.h"
 #include "store/key/master_key.h"
@@ -78,23 +79,14 @@ int ph_cli_load_config(const struct ph_cli_call *call, struct ph_config **out_co
 int ph_config_tls(const struct ph_config *config, struct ph_tls_context **out_tls, struct ph_error *err)
 {
     const struct ph_config_tls *tls = &config->root->tls;
+    struct ph_tls_options options = {0};
+    struct ph_tls_certificate *certificates = ph_config_certificates(tls, &options.certificate_count);
+    options.certificates = certificates;
     *out_tls = NULL;
-    if (tls->certificates_count == 0) {
-        return PH_OK;
+    int result = ph_config_tls_profile(tls, &options.profile, err);
+    if (result == PH_OK && options.certificate_count > 0) {
+        result = ph_tls_context_new(&options, out_tls, err);
     }
-    struct ph_tls_certificate *certificates = ph_zalloc(tls->certificates_count * sizeof *certificates);
-    for (unsigned i = 0; i < tls->certificates_count; i++) {
-        certificates[i] = (struct ph_tls_certificate){
-            .certificate_path = tls->certificates[i].certificate,
-            .key_path = tls->certificates[i].key,
-        };
-    }
-    struct ph_tls_options options = {
-        .certificates = certificates,
-        .certificate_count = tls->certificates_count,
-        .only_tls13 = tls->min_version == PH_CONFIG_TLS_1_3,
-    };
-    int result = ph_tls_context_new(&options, out_tls, err);
     free(certificates);
     return result;
 }
@@ -162,11 +154,13 @@ int ph_cli_check_config(const struct ph_cli_call *call)
     }
     struct ph_tls_context *tls = NULL;
     struct ph_client_cas client_cas = {0};
+    struct ph_catalogs *catalogs = NULL;
+    const struct ph_catalogs_options texts = ph_layers_texts(config->root);
     struct ph_error err = {0};
     bool is_cassandra = config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA;
     if (ph_config_tls(config, &tls, &err) != PH_OK || ph_app_router_check(config, &err) != PH_OK ||
-        ph_client_cas_read(config->root, &client_cas, &err) != PH_OK ||
-        ph_app_ldap_check(config, &err) != PH_OK ||
+        ph_client_cas_read(config->root, NULL, &client_cas, &err) != PH_OK ||
+        ph_app_ldap_check(config, &err) != PH_OK || ph_catalogs_new(&texts, &catalogs, &err) != PH_OK ||
         (is_cassandra && ph_app_cassandra_check(config, &err) != PH_OK) ||
         (config->root->store.content == PH_CONFIG_CONTENT_S3 && ph_app_s3_check(config, &err) != PH_OK)) {
         (void)ph_cli_report(call, &err);
@@ -180,11 +174,15 @@ int ph_cli_check_config(const struct ph_cli_call *call)
         ph_config_warn_of_routes(config, NULL, print_warning, NULL);
         ph_config_warn_of_client_usage(config, print_warning, NULL);
     }
+    if (code == EX_OK && ph_catalogs_warning(catalogs) != NULL) {
+        print_warning(NULL, ph_catalogs_warning(catalogs), "copy the key from en.json, or remove the entry");
+    }
     /* No error: only the server itself may get the systemd credential. */
     if (code == EX_OK && config->master_key != NULL &&
         ph_master_key_check(config->master_key, &err) != PH_OK) {
         print_warning(NULL, err.text, "the server does not start without it");
     }
+    ph_catalogs_free(&catalogs);
     ph_client_cas_fini(&client_cas);
     ph_tls_context_unref(&tls);
     ph_config_free(&config);

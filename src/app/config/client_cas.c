@@ -1,24 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/config/client_cas.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "app/config/tls_settings.h"
 #include "base/mem.h"
 #include "net/client_ca.h"
 
-int ph_client_cas_read(const struct ph_config_root *root, struct ph_client_cas *out_cas, struct ph_error *err)
+int ph_client_cas_read(const struct ph_config_root *root, const struct ph_log *log,
+                       struct ph_client_cas *out_cas, struct ph_error *err)
 {
     out_cas->count = root->listeners_count;
     out_cas->list = (struct ph_client_ca **)ph_zalloc((out_cas->count + 1U) * sizeof(struct ph_client_ca *));
     int result = PH_OK;
     for (unsigned i = 0; result == PH_OK && i < out_cas->count; i++) {
         const struct ph_config_listener *listener = &root->listeners[i];
-        const struct ph_client_ca_options options = {
+        char key[48];
+        struct ph_client_ca_options options = {
             .ca_file = listener->client_ca_file,
             .crl_file = listener->client_crl_file,
             .is_required = listener->client_certificate == PH_CONFIG_CLIENT_CERTIFICATE_REQUIRED,
+            .log = log,
         };
-        if (listener->client_certificate != PH_CONFIG_CLIENT_CERTIFICATE_NONE) {
+        (void)snprintf(key, sizeof key, "listeners.%u.client_ocsp", i);
+        result = ph_config_ocsp(key, listener->client_ocsp, listener->client_ocsp_url, &options.ocsp, err);
+        if (result == PH_OK && listener->client_certificate != PH_CONFIG_CLIENT_CERTIFICATE_NONE) {
             result = ph_client_ca_new(&options, &out_cas->list[i], err);
         }
     }

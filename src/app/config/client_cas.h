@@ -4,6 +4,7 @@
 #define PH_APP_CONFIG_CLIENT_CAS_H
 
 #include "app/config/config.h"
+#include "base/log.h"
 
 struct ph_client_ca; /* net/client_ca.h */
 
@@ -13,8 +14,9 @@ struct ph_client_cas {
 };
 
 /* Call ph_client_cas_fini also after an error. */
-int ph_client_cas_read(const struct ph_config_root *root, struct ph_client_cas *out_cas,
-                       struct ph_error *err) PH_MUST_USE;
+/* LOG may be NULL for a list that verifies no client. */
+int ph_client_cas_read(const struct ph_config_root *root, const struct ph_log *log,
+                       struct ph_client_cas *out_cas, struct ph_error *err) PH_MUST_USE;
 /* Moves the CAs and CRLs of FRESH into CAS. Both were read for the same listeners. */
 void ph_client_cas_replace(struct ph_client_cas *cas, struct ph_client_cas *fresh);
 void ph_client_cas_fini(struct ph_client_cas *cas);

@@ -85,6 +85,9 @@ enum { PH_CONFIG_LEVEL_NEWEST = 3 };
 #define PH_CONFIG_CHOICES_sts_mode(X) \
     X(PH_CONFIG_STS_TESTING, "testing") X(PH_CONFIG_STS_ENFORCE, "enforce") X(PH_CONFIG_STS_NONE, "none")
 #define PH_CONFIG_CHOICES_tls_version(X) X(PH_CONFIG_TLS_1_2, "1.2") X(PH_CONFIG_TLS_1_3, "1.3")
+#define PH_CONFIG_CHOICES_ocsp(X) \
+    X(PH_CONFIG_OCSP_OFF, "off")  \
+    X(PH_CONFIG_OCSP_SOFT_FAIL, "soft-fail") X(PH_CONFIG_OCSP_HARD_FAIL, "hard-fail")
 #define PH_CONFIG_CHOICES_seccomp(X)        \
     X(PH_CONFIG_SECCOMP_ENFORCE, "enforce") \
     X(PH_CONFIG_SECCOMP_KILL, "kill")       \
@@ -97,6 +100,7 @@ enum { PH_CONFIG_LEVEL_NEWEST = 3 };
     SET(protocol)                  \
     SET(listener_tls)              \
     SET(client_certificate)        \
+    SET(ocsp)                      \
     SET(tls_version)               \
     SET(sts_mode)                  \
     SET(bare_newline)              \

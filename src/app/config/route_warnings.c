@@ -67,6 +67,16 @@ void ph_config_warn_of_routes(const struct ph_config *config, struct ph_admin *a
                                       &routes[i].recipient);
         const unsigned cover = find_cover(routes, i);
         const char *domain = routes[i].recipient.domain;
+        if (outbound->routes[i].relay_tls == PH_CONFIG_TLS_IMPLICIT &&
+            strcmp(outbound->routes[i].relay_host, "direct") == 0) {
+            warn(
+                ctx,
+                ph_arena_printf(
+                    &arena,
+                    "outbound.routes.%u.relay_tls has no effect, because `direct` uses port 25 with STARTTLS",
+                    i),
+                "name the port, as in relay_host: \"direct:465\"");
+        }
         if (cover < i) {
             warn(
                 ctx,

@@ -5,6 +5,7 @@
 
 #include "acme/x509.h"
 #include "app/config/client_setup.h"
+#include "app/config/tls_settings.h"
 #include "app/server/server.h"
 #include "base/mem.h"
 #include "base/path_error.h"
@@ -23,13 +24,14 @@ static int give_to_listeners(struct ph_server *server, const json_t *list, struc
         const json_t *item = json_array_get(list, i);
         const char *name = ph_acme_text(item, "name");
         certificates[i] =
-            (struct ph_tls_certificate){name, name, ph_acme_text(item, "chain"), ph_acme_text(item, "key")};
+            (struct ph_tls_certificate){name, name, ph_acme_text(item, "chain"), ph_acme_text(item, "key"),
+                                        json_is_true(json_object_get(item, "alternative"))};
     }
-    const struct ph_tls_options options = {certificates, (unsigned)count, server->certificates.only_tls13};
+    const struct ph_tls_options options = {certificates, (unsigned)count, server->certificates.profile};
     struct ph_tls_context *tls = NULL;
     int result = ph_tls_context_new(&options, &tls, err);
     if (result == PH_OK) {
-        result = ph_http_services_set_certificates(&server->http, certificates, count, err);
+        result = ph_http_services_set_certificates(&server->http, &options, err);
     }
     if (result == PH_OK) {
         ph_pool_set_tls(server->pool, tls);
@@ -124,20 +126,24 @@ int ph_server_certificates_read(struct ph_server *server, const struct ph_config
     struct ph_server_certificates *all = &server->certificates;
     const struct ph_config_tls *tls = &config->root->tls;
     json_t *files = json_array();
+    unsigned count = 0;
+    struct ph_tls_certificate *paths = ph_config_certificates(tls, &count);
     pthread_mutex_lock(&all->lock);
     int result = all->temporary == NULL ? make_temporary(server, err) : PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < tls->certificates_count; i++) {
-        json_t *item = json_pack("{s:o}", "name", json_string_nocheck(tls->certificates[i].certificate));
+    for (unsigned i = 0; result == PH_OK && i < count; i++) {
+        json_t *item = json_pack("{s:o, s:b}", "name", json_string_nocheck(paths[i].certificate_path),
+                                 "alternative", paths[i].is_alternative);
         json_array_append_new(files, item);
-        result = read_member(item, "chain", tls->certificates[i].certificate, err);
-        result = result == PH_OK ? read_member(item, "key", tls->certificates[i].key, err) : result;
+        result = read_member(item, "chain", paths[i].certificate_path, err);
+        result = result == PH_OK ? read_member(item, "key", paths[i].key_path, err) : result;
     }
     if (result == PH_OK) {
-        const bool was_only_tls13 = all->only_tls13;
-        all->only_tls13 = tls->min_version == PH_CONFIG_TLS_1_3;
-        result = replace_locked(server, &all->files, json_incref(files), err);
-        all->only_tls13 = result == PH_OK ? all->only_tls13 : was_only_tls13;
+        const struct ph_tls_profile before = all->profile;
+        result = ph_config_tls_profile(tls, &all->profile, err);
+        result = result == PH_OK ? replace_locked(server, &all->files, json_incref(files), err) : result;
+        all->profile = result == PH_OK ? all->profile : before;
     }
+    free(paths);
     json_decref(files);
     pthread_mutex_unlock(&all->lock);
     return result;

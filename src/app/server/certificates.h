@@ -10,16 +10,17 @@
 
 #include "acme/acme.h"
 #include "app/config/config.h"
+#include "net/tls_profile.h"
 
 struct ph_server;
 
-/* The lists are arrays of objects with "name", "chain" and "key". */
+/* The lists are arrays of objects with "name", "chain" and "key", and "alternative" if it is one. */
 struct ph_server_certificates {
     pthread_mutex_t lock; /* guards the next four */
     json_t *files;        /* kept in memory, because the server may lose the right to read them */
     json_t *issued;
     json_t *temporary;
-    bool only_tls13;
+    struct ph_tls_profile profile;
     const char *challenges[2];
     struct ph_acme *acme;
 };

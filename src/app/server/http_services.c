@@ -6,6 +6,7 @@
 
 #include "acme/acme.h"
 #include "app/config/client_setup.h"
+#include "app/config/tls_settings.h"
 #include "base/mem.h"
 #include "jmap/push/pusher.h"
 #include "jmap/state/snapshots.h"
@@ -14,30 +15,22 @@
 
 enum { ADMINISTRATORS_MAX = 64, PLAIN_HTTP_MAX = 1024, TIMEOUT_SECONDS = 30 };
 
-static struct ph_tls_certificate *certificate_files(const struct ph_config_tls *tls)
-{
-    struct ph_tls_certificate *files = ph_zalloc((tls->certificates_count + 1U) * sizeof *files);
-    for (unsigned i = 0; i < tls->certificates_count; i++) {
-        files[i] = (struct ph_tls_certificate){tls->certificates[i].certificate, tls->certificates[i].key};
-    }
-    return files;
-}
-
-int ph_http_services_set_certificates(struct ph_http_services *services,
-                                      const struct ph_tls_certificate *certificates, size_t count,
+int ph_http_services_set_certificates(struct ph_http_services *services, const struct ph_tls_options *options,
                                       struct ph_error *err)
 {
     return services->certificates == NULL
-               ? ph_http_certificates_new(certificates, count, &services->certificates, err)
-               : ph_http_certificates_replace(services->certificates, certificates, count, err);
+               ? ph_http_certificates_new(options, &services->certificates, err)
+               : ph_http_certificates_replace(services->certificates, options, err);
 }
 
 static int open_certificates(struct ph_http_services *services, const struct ph_config *config,
                              struct ph_error *err)
 {
-    const struct ph_config_tls *tls = &config->root->tls;
-    struct ph_tls_certificate *files = certificate_files(tls);
-    int result = ph_http_services_set_certificates(services, files, tls->certificates_count, err);
+    struct ph_tls_options options = {0};
+    struct ph_tls_certificate *files = ph_config_certificates(&config->root->tls, &options.certificate_count);
+    options.certificates = files;
+    int result = ph_config_tls_profile(&config->root->tls, &options.profile, err);
+    result = result == PH_OK ? ph_http_services_set_certificates(services, &options, err) : result;
     free(files);
     return result;
 }

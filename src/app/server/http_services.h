@@ -42,8 +42,7 @@ int ph_http_services_start(struct ph_http_services *services, const struct ph_co
 int ph_http_services_reload(struct ph_http_services *services, const struct ph_config *config,
                             struct ph_error *err) PH_MUST_USE;
 /* Uses these certificates from now on. Any thread, once the first call has returned. */
-int ph_http_services_set_certificates(struct ph_http_services *services,
-                                      const struct ph_tls_certificate *certificates, size_t count,
+int ph_http_services_set_certificates(struct ph_http_services *services, const struct ph_tls_options *options,
                                       struct ph_error *err) PH_MUST_USE;
 /* Waits for requests that are being answered, and answers no more until the next start. */
 void ph_http_services_hold(struct ph_http_services *services);

@@ -64,7 +64,8 @@ static int prepare_tls(const struct ph_server *server, const struct ph_config *c
 {
     const int result = ph_config_tls(config, &prepared->tls, err);
     /* A change of the listeners needs a restart, so these are the files of the running ones. */
-    return result == PH_OK ? ph_client_cas_read(server->config->root, &prepared->client_cas, err) : result;
+    return result == PH_OK ? ph_client_cas_read(server->config->root, NULL, &prepared->client_cas, err)
+                           : result;
 }
 
 static int prepare(struct ph_server *server, const struct ph_config *config, struct prepared *prepared,
@@ -215,6 +216,7 @@ int ph_server_reload(struct ph_server *server, json_t *restart_keys, struct ph_e
         ph_problem_clear(&server->log, PH_PROBLEM_KEY_UNREADABLE, NULL);
         /* The reload may have removed them. Otherwise their next failures raise them again. */
         ph_problem_clear(&server->log, PH_PROBLEM_MILTER, NULL);
+        ph_problem_clear(&server->log, PH_PROBLEM_OCSP, NULL);
         ph_problem_clear(&server->log, PH_PROBLEM_TRAINING, NULL);
         ph_config_compare(server->config, config, note_change,
                           &(struct comparison){server, config, restart_keys});

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "app/config/tls_settings.h"
 #include "base/mem.h"
 #include "directory/oidc.h"
 
@@ -63,6 +64,14 @@ static int read_login(const struct ph_config_route *route, const char *section, 
     return copy_text(route->relay_oauth_url, section, "relay_oauth_url", relay->token_url, err);
 }
 
+static void read_tls_level(const struct ph_config_route *route, struct ph_relay *relay)
+{
+    relay->is_implicit_tls = route->relay_tls == PH_CONFIG_TLS_IMPLICIT;
+    if (route->relay_tls != PH_CONFIG_TLS_NONE) {
+        relay->tls_level = route->relay_tls_verify ? PH_TLS_LEVEL_VERIFY : PH_TLS_LEVEL_ENCRYPT;
+    }
+}
+
 static int read_relay(const struct ph_config_route *route, const char *section, struct ph_relay *relay,
                       struct ph_error *err)
 {
@@ -73,30 +82,59 @@ static int read_relay(const struct ph_config_route *route, const char *section, 
                        route->relay_host);
     }
     relay->endpoint.port = relay->endpoint.port != 0 ? relay->endpoint.port : ports[route->relay_tls];
-    relay->is_implicit_tls = route->relay_tls == PH_CONFIG_TLS_IMPLICIT;
-    if (route->relay_tls != PH_CONFIG_TLS_NONE) {
-        relay->tls_level = route->relay_tls_verify ? PH_TLS_LEVEL_VERIFY : PH_TLS_LEVEL_ENCRYPT;
-    }
+    read_tls_level(route, relay);
     return read_login(route, section, relay, err);
+}
+
+/* Reads the profile and the means of revocation into FILES. *OUT_HAS_PROFILE: it differs from the default. */
+static int read_prescriptions(const struct ph_config_route *route, const char *section,
+                              struct ph_route_tls_files *files, bool *out_has_profile, struct ph_error *err)
+{
+    char prefix[64];
+    char key[64];
+    snprintf(prefix, sizeof prefix, "%s.relay_tls_", section);
+    snprintf(key, sizeof key, "%s.relay_tls_ocsp", section);
+    const struct ph_tls_wishes wishes = {
+        .prefix = prefix,
+        .lacks_tls12 = route->relay_tls_min_version == PH_CONFIG_TLS_1_3,
+        .lacks_tls13 = route->relay_tls_max_version == PH_CONFIG_TLS_1_2,
+        .suites = route->relay_tls_cipher_suites,
+        .suite_count = route->relay_tls_cipher_suites_count,
+        .curves = route->relay_tls_curves,
+        .curve_count = route->relay_tls_curves_count,
+    };
+    *out_has_profile =
+        wishes.lacks_tls12 || wishes.lacks_tls13 || wishes.suite_count + wishes.curve_count > 0;
+    if (files->ca_file[0] == '\0' &&
+        (files->crl_file[0] != '\0' || route->relay_tls_ocsp != PH_CONFIG_OCSP_OFF)) {
+        return ph_fail(err, PH_EINVALID, "%s: relay_tls_crl_file and relay_tls_ocsp need relay_tls_ca_file",
+                       section);
+    }
+    const int result = ph_tls_profile_init(&files->profile, &wishes, err);
+    return result == PH_OK
+               ? ph_config_ocsp(key, route->relay_tls_ocsp, route->relay_tls_ocsp_url, &files->ocsp, err)
+               : result;
 }
 
 static int read_tls_files(const struct ph_config_route *route, const char *section,
                           struct ph_route_rule *rule, struct ph_error *err)
 {
-    const struct ph_route_tls_files files = {route->relay_tls_certificate_file, route->relay_tls_key_file,
-                                             route->relay_tls_ca_file};
+    struct ph_route_tls_files files = {route->relay_tls_certificate_file, route->relay_tls_key_file,
+                                       route->relay_tls_ca_file, route->relay_tls_crl_file};
+    bool has_profile = false;
     const bool has_certificate = files.certificate_file[0] != '\0';
     const bool has_ca = files.ca_file[0] != '\0';
     if (has_certificate != (files.key_file[0] != '\0')) {
         return ph_fail(err, PH_EINVALID,
                        "%s: relay_tls_certificate_file and relay_tls_key_file must both be set", section);
     }
-    if (!has_certificate && !has_ca) {
-        return PH_OK;
+    const int result = read_prescriptions(route, section, &files, &has_profile, err);
+    if (result != PH_OK || (!has_certificate && !has_ca && !has_profile)) {
+        return result;
     }
     if (route->relay_tls == PH_CONFIG_TLS_NONE) {
-        return ph_fail(err, PH_EINVALID, "%s.relay_tls: a certificate or CA file needs TLS, found none",
-                       section);
+        return ph_fail(err, PH_EINVALID, "%s.relay_tls: %s needs TLS, found none", section,
+                       has_certificate || has_ca ? "a certificate or CA file" : "a version, suite or curve");
     }
     if (has_ca && !route->relay_tls_verify) {
         return ph_fail(err, PH_EINVALID, "%s.relay_tls_ca_file needs relay_tls_verify: true", section);
@@ -135,19 +173,26 @@ static int read_rules(const struct ph_config_outbound *outbound, struct ph_route
         snprintf(section, sizeof section, "outbound.routes.%u", i);
         (void)ph_domain_pattern_parse(ph_bytes_str(route->sender_domain), &rules[i].sender);
         (void)ph_domain_pattern_parse(ph_bytes_str(route->recipient_domain), &rules[i].recipient);
-        rules[i].has_relay = strcmp(route->relay_host, "direct") != 0;
+        rules[i].has_relay = !ph_config_route_is_direct(route, &rules[i].relay.endpoint.port);
+        if (rules[i].relay.endpoint.port != 0) {
+            read_tls_level(route, &rules[i].relay);
+        }
         if (read_settings(route, section, &rules[i], err) != PH_OK) {
             return PH_EINVALID;
         }
     }
     struct ph_route_rule *last = &rules[outbound->routes_count];
     last->has_relay = outbound->mode == PH_CONFIG_OUTBOUND_RELAY;
+    char none[] = "";
     const struct ph_config_route relay = {.relay_host = outbound->relay_host,
                                           .relay_tls = outbound->relay_tls,
                                           .relay_tls_verify = outbound->relay_tls_verify,
                                           .relay_tls_certificate_file = outbound->relay_tls_certificate_file,
                                           .relay_tls_key_file = outbound->relay_tls_key_file,
                                           .relay_tls_ca_file = outbound->relay_tls_ca_file,
+                                          .relay_tls_crl_file = none,
+                                          .relay_tls_ocsp_url = none,
+                                          .relay_tls_max_version = PH_CONFIG_TLS_1_3,
                                           .relay_credentials_file = outbound->relay_credentials_file,
                                           .relay_oauth_url = outbound->relay_oauth_url,
                                           .relay_connections = outbound->relay_connections,

@@ -16,6 +16,7 @@
 #include "app/config/client_setup.h"
 #include "app/config/sender_auth.h"
 #include "app/config/sendmail_paths.h"
+#include "app/config/tls_settings.h"
 #include "app/server/milters.h"
 #include "app/server/sandbox_ports.h"
 #include "app/server/sandbox_resolver.h"
@@ -280,7 +281,8 @@ bool ph_sandbox_may_connect(const struct ph_config *config)
     return is_cassandra(config) || ph_config_has_acme(config->root) || config->root->ldap.urls_count > 0 ||
            ph_server_milters_connect(config->root) || sends_mail(config) ||
            config->root->oidc.issuer[0] != '\0' || ph_config_checks_senders(config->root) ||
-           config->root->jmap.push != PH_CONFIG_PUSH_OFF || config->root->mirror.primary[0] != '\0' ||
+           ph_config_has_client_ocsp(config->root) || config->root->jmap.push != PH_CONFIG_PUSH_OFF ||
+           config->root->mirror.primary[0] != '\0' ||
            (config->root->dns.resolvers_count > 0 && config->root->compatibility_level >= 2);
 }
 
@@ -312,6 +314,7 @@ static void add_outbound(struct path_list *readable, const struct ph_config_root
         add_configured(readable, root->outbound.routes[i].relay_tls_certificate_file);
         add_configured(readable, root->outbound.routes[i].relay_tls_key_file);
         add_configured(readable, root->outbound.routes[i].relay_tls_ca_file);
+        add_configured(readable, root->outbound.routes[i].relay_tls_crl_file);
     }
     add_configured(readable, root->outbound.ca_file);
     add_configured(readable, root->dns.trust_anchor_file);
@@ -411,9 +414,16 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
     }
     add_file(&readable, config_path);
     add_sieve(&readable, &root->sieve);
+    for (unsigned i = 0; i < root->texts.catalogs_count; i++) {
+        add_configured(&readable, root->texts.catalogs[i]);
+    }
     for (unsigned i = 0; i < root->tls.certificates_count; i++) {
         add_file(&readable, root->tls.certificates[i].certificate);
         add_file(&readable, root->tls.certificates[i].key);
+        if (root->tls.certificates[i].alt_key[0] != '\0') {
+            add_file(&readable, root->tls.certificates[i].alt_certificate);
+            add_file(&readable, root->tls.certificates[i].alt_key);
+        }
     }
     for (unsigned i = 0; i < root->listeners_count; i++) {
         const char *address = root->listeners[i].address;

@@ -7,7 +7,7 @@
 #include "dns/endpoint.h"
 #include "milter/address.h"
 
-enum { DNS = 53, HTTPS = 443, CASSANDRA = 9042, RSPAMD_CONTROLLER = 11334 };
+enum { DNS = 53, HTTP = 80, HTTPS = 443, CASSANDRA = 9042, RSPAMD_CONTROLLER = 11334 };
 
 static void add(struct ph_sandbox_ports *ports, uint64_t port)
 {
@@ -42,6 +42,12 @@ static void add_url(struct ph_sandbox_ports *ports, const char *text)
     curl_url_cleanup(url);
 }
 
+static void add_ocsp(struct ph_sandbox_ports *ports, enum ph_config_ocsp mode, const char *url)
+{
+    add(ports, mode != PH_CONFIG_OCSP_OFF && url[0] == '\0' ? HTTP : 0);
+    add_url(ports, url);
+}
+
 static void add_outbound(struct ph_sandbox_ports *ports, const struct ph_config_outbound *outbound)
 {
     static const uint16_t standard[] = {24, 25, 465, 587, HTTPS};
@@ -53,6 +59,7 @@ static void add_outbound(struct ph_sandbox_ports *ports, const struct ph_config_
     for (unsigned i = 0; i < outbound->routes_count; i++) {
         add_endpoint(ports, outbound->routes[i].relay_host, 0);
         add_url(ports, outbound->routes[i].relay_oauth_url);
+        add_ocsp(ports, outbound->routes[i].relay_tls_ocsp, outbound->routes[i].relay_tls_ocsp_url);
     }
 }
 
@@ -74,6 +81,9 @@ static void add_services(struct ph_sandbox_ports *ports, const struct ph_config_
                        ? 636
                        : 389); /* libcurl may be built without LDAP */
         add_url(ports, root->ldap.urls[i]);
+    }
+    for (unsigned i = 0; i < root->listeners_count; i++) {
+        add_ocsp(ports, root->listeners[i].client_ocsp, root->listeners[i].client_ocsp_url);
     }
     for (unsigned i = 0; i < root->history.servers_count; i++) {
         add_url(ports, root->history.servers[i]);

@@ -35,8 +35,9 @@ static int check_files(const struct ph_config_root *root, struct ph_error *err)
         result = check_paths(keys[i].paths, keys[i].count, keys[i].what, err);
     }
     for (unsigned i = 0; result == PH_OK && i < root->tls.certificates_count; i++) {
-        char *const paths[] = {root->tls.certificates[i].certificate, root->tls.certificates[i].key};
-        result = check_paths(paths, 2, "certificate", err);
+        const struct ph_config_certificate *one = &root->tls.certificates[i];
+        char *const paths[] = {one->certificate, one->key, one->alt_certificate, one->alt_key};
+        result = check_paths(paths, one->alt_key[0] == '\0' ? 2 : 4, "certificate", err);
     }
     return result;
 }

@@ -15,6 +15,7 @@
 #include "admin/problems/watch.h"
 #include "app/config/check_config.h"
 #include "app/config/route_warnings.h"
+#include "app/config/tls_settings.h"
 #include "app/server/notify.h"
 #include "app/storage/cassandra.h"
 #include "auth/delegated.h"
@@ -62,14 +63,16 @@ static void raise_descriptors(const struct ph_server *server)
 /* Root read them at the start; a reload comes without root. */
 static void check_keys(const struct ph_server *server)
 {
-    const struct ph_config_tls *tls = &server->config->root->tls;
-    for (unsigned i = 0; server->privileges.has_user && i < tls->certificates_count; i++) {
-        if (access(tls->certificates[i].key, R_OK) != 0) {
+    unsigned count = 0;
+    struct ph_tls_certificate *files = ph_config_certificates(&server->config->root->tls, &count);
+    for (unsigned i = 0; server->privileges.has_user && i < count; i++) {
+        if (access(files[i].key_path, R_OK) != 0) {
             ph_log_event(&server->log, PH_LOG_WARNING, "unreadable-key",
-                         "%s: uid %u cannot read it, so a reload will fail", tls->certificates[i].key,
+                         "%s: uid %u cannot read it, so a reload will fail", files[i].key_path,
                          (unsigned)server->privileges.uid);
         }
     }
+    free(files);
 }
 
 static void log_route_warning(void *ctx, const char *problem, const char *remedy)
@@ -145,6 +148,8 @@ static int listen_one(struct ph_server *server, const struct ph_config_listener 
         .has_proxy_header = config->proxy_protocol,
         .unix_mode = (unsigned)strtoul(config->mode, NULL, 8),
         .client_ca = client_ca,
+        .is_for_servers =
+            config->protocol == PH_CONFIG_PROTOCOL_SMTP || config->protocol == PH_CONFIG_PROTOCOL_LMTP,
         .has_sasl_external = config->sasl_external,
         .front = server->front.front,
         .service = protocols[config->protocol].service,
@@ -540,7 +545,7 @@ static int start(struct ph_server *server, struct ph_error *err)
         result = ph_server_certificates_read(server, server->config, err);
     }
     if (result == PH_OK) {
-        result = ph_client_cas_read(server->config->root, &server->client_cas, err);
+        result = ph_client_cas_read(server->config->root, &server->log, &server->client_cas, err);
     }
     if (result == PH_OK && server->standby.mode != PH_MODE_MIRROR) {
         result = ph_sendmail_spool_open(server, err);

@@ -9,6 +9,7 @@
 #include "app/config/check_config.h"
 #include "app/config/client_cas.h"
 #include "app/config/client_setup.h"
+#include "app/config/tls_settings.h"
 #include "app/setup/doctor.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -97,7 +98,7 @@ static void check_client_cas(struct ph_doctor *doctor, const struct ph_doctor_us
     const struct ph_config_root *root = doctor->config->root;
     struct ph_client_cas cas = {0};
     struct ph_error err = {0};
-    if (ph_client_cas_read(root, &cas, &err) != PH_OK) {
+    if (ph_client_cas_read(root, NULL, &cas, &err) != PH_OK) {
         ph_doctor_wrong(doctor, "The server will not start or reload.", "get the file from your CA again",
                         "%s", err.text);
     }
@@ -160,12 +161,14 @@ void ph_doctor_certificates(struct ph_doctor *doctor)
     for (unsigned i = 0; i < root->outbound.routes_count; i++) {
         check_own_certificate(doctor, root->outbound.routes[i].relay_tls_certificate_file);
     }
-    for (unsigned i = 0; i < root->tls.certificates_count; i++) {
-        const char *path = root->tls.certificates[i].certificate;
+    unsigned count = 0;
+    struct ph_tls_certificate *files = ph_config_certificates(&root->tls, &count);
+    for (unsigned i = 0; i < count; i++) {
+        const char *path = files[i].certificate_path;
         STACK_OF(X509) *behind = sk_X509_new_null();
         X509 *leaf = read_leaf(path, behind);
         check_readable(doctor, &user, path);
-        check_readable(doctor, &user, root->tls.certificates[i].key);
+        check_readable(doctor, &user, files[i].key_path);
         if (leaf != NULL) {
             has_name = has_name || X509_check_host(leaf, root->hostname, 0, 0, NULL) == 1;
             check_time(doctor, path, leaf);
@@ -174,7 +177,8 @@ void ph_doctor_certificates(struct ph_doctor *doctor)
         X509_free(leaf);
         sk_X509_pop_free(behind, X509_free);
     }
-    if (root->tls.certificates_count > 0 && !has_name && !ph_config_has_acme(root)) {
+    free(files);
+    if (count > 0 && !has_name && !ph_config_has_acme(root)) {
         ph_doctor_wrong(doctor, "Mail clients that connect to that name reject the certificate.",
                         "get a certificate for that name, or correct hostname", "no certificate matches %s",
                         root->hostname);

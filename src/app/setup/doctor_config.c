@@ -196,6 +196,7 @@ void ph_doctor_config(struct ph_doctor *doctor)
     ph_config_warn_of_routes(doctor->config, NULL, report_route, doctor);
     for (unsigned i = 0; i < root->tls.certificates_count; i++) {
         check_secret(doctor, "tls.certificates", root->tls.certificates[i].key);
+        check_secret(doctor, "tls.certificates", root->tls.certificates[i].alt_key);
     }
     for (unsigned i = 0; i < root->outbound.routes_count; i++) {
         check_secret(doctor, "outbound.routes", root->outbound.routes[i].relay_tls_key_file);

@@ -20,6 +20,7 @@
 #include "admin/health/health.h"
 #include "app/cli/ask.h"
 #include "app/config/client_setup.h"
+#include "app/config/tls_settings.h"
 #include "app/setup/doctor.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -255,13 +256,16 @@ static int connect_unix(const char *path)
 static bool is_on_disk(const struct ph_config_root *root, const X509 *shown)
 {
     bool is_there = false;
-    for (unsigned i = 0; i < root->tls.certificates_count && !is_there; i++) {
-        BIO *file = ph_x509_file_open(root->tls.certificates[i].certificate, NULL);
+    unsigned count = 0;
+    struct ph_tls_certificate *files = ph_config_certificates(&root->tls, &count);
+    for (unsigned i = 0; i < count && !is_there; i++) {
+        BIO *file = ph_x509_file_open(files[i].certificate_path, NULL);
         X509 *leaf = file == NULL ? NULL : PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
         is_there = leaf == NULL || X509_cmp(leaf, shown) == 0; /* one that cannot be read is told elsewhere */
         X509_free(leaf);
         BIO_free(file);
     }
+    free(files);
     return is_there;
 }
 
@@ -276,6 +280,10 @@ static bool read_greeting(struct ph_doctor *doctor, int fd, bool has_tls, const 
         return true;
     }
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    struct ph_tls_profile profile;
+    if (context != NULL && ph_config_tls_profile(&doctor->config->root->tls, &profile, NULL) == PH_OK) {
+        (void)ph_tls_profile_apply(&profile, context);
+    }
     SSL *ssl = context == NULL ? NULL : SSL_new(context);
     if (ssl == NULL || SSL_set_fd(ssl, fd) != 1) {
         ph_out_of_memory();

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "app/config/client_setup.h"
+#include "app/config/tls_settings.h"
 #include "app/setup/init.h"
 #include "base/arena.h"
 #include "dns/dns.h"
@@ -109,7 +110,8 @@ static void add_spf(struct builder *b, bool has_smtp)
     bool has_relay = outbound->mode == PH_CONFIG_OUTBOUND_RELAY;
     bool is_direct = outbound->mode == PH_CONFIG_OUTBOUND_DIRECT;
     for (unsigned i = 0; outbound->mode != PH_CONFIG_OUTBOUND_OFF && i < outbound->routes_count; i++) {
-        const bool is_direct_route = strcmp(outbound->routes[i].relay_host, "direct") == 0;
+        uint16_t port = 0;
+        const bool is_direct_route = ph_config_route_is_direct(&outbound->routes[i], &port);
         has_relay = has_relay || !is_direct_route;
         is_direct = is_direct || is_direct_route;
     }

@@ -495,6 +495,12 @@ struct ph_quota_template ph_layers_quota_template(const struct ph_config_root *r
                                       ph_bytes_str(root->quota.warning_text)};
 }
 
+struct ph_catalogs_options ph_layers_texts(const struct ph_config_root *root)
+{
+    return (struct ph_catalogs_options){root->texts.catalogs, root->texts.catalogs_count,
+                                        root->texts.site_name, root->texts.help_desk};
+}
+
 static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
 {
     const struct ph_config_root *root = layers->config->root;
@@ -518,7 +524,8 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .spam_score_header = root->spam.score_header,
         .authserv_id = ph_config_authserv_id(root),
         .has_subaddress_folders = root->smtp.subaddress_folders,
-        /* A mirror delivers nothing, and may get the scripts only at its promotion. */
+        /* A mirror delivers nothing, and may get these files only at its promotion. */
+        .texts = layers->is_mirror ? (struct ph_catalogs_options){0} : ph_layers_texts(root),
         .sieve = layers->is_mirror ? (struct ph_sieve_options){0} : ph_layers_sieve(root),
         .sending.is_on = is_sending(layers),
         .sending.queue = layers->queue,
@@ -530,6 +537,9 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .sending.owner_bytes = root->outbound.owner_bytes,
         .checks_from_header = root->smtp.check_from_header,
         .allows_any_sender = root->smtp.send_as_others,
+        .has_strict_senders = root->smtp.strict_senders,
+        .logged_fields = root->log.header_fields,
+        .logged_field_count = root->log.header_fields_count,
         .tags_spam = offers_only_pop3(root),
     };
     const struct ph_quota_template template = ph_layers_quota_template(root);

@@ -62,6 +62,7 @@ void ph_layers_log(const struct ph_config *config, struct ph_log *out_log);
 struct ph_sieve_options ph_layers_sieve(const struct ph_config_root *root);
 
 /* Returns the texts of a quota warning, which borrow from ROOT. */
+struct ph_catalogs_options ph_layers_texts(const struct ph_config_root *root);
 struct ph_quota_template ph_layers_quota_template(const struct ph_config_root *root);
 
 /* Opens LAYERS->history unless it is open, DAYS is 0, or the store is a mirror's copy. Nothing is recorded there until ph_history_use. */

@@ -16,6 +16,7 @@
 #include "delivery/intake/auth_results.h"
 #include "delivery/intake/intake.h"
 #include "delivery/intake/sender.h"
+#include "delivery/notice/dsn.h"
 #include "delivery/outgoing/owner.h"
 #include "delivery/trace.h"
 #include "mailbox/user/quota.h"
@@ -209,8 +210,9 @@ static void add_outside(struct ph_delivery *delivery, unsigned index, const stru
         found->users.list[found->users.count++] =
             (struct ph_target){ph_arena_bytes(&delivery->arena, owner), PH_BYTES("INBOX")};
     }
+    const unsigned asked = target->named_by == 0 ? 0 : delivery->recipients[target->named_by - 1].notify;
     redirect->recipients[redirect->recipient_count++] = (struct ph_owned_copy){
-        {address, "", PH_NOTIFY_FAILURE},
+        {address, "", ph_dsn_is_requested(asked, PH_DSN_FAILED) ? PH_NOTIFY_FAILURE : PH_NOTIFY_NEVER},
         {"forwarded", ph_filing_named_as(delivery, target),
          outside->forwarder.len > 0 ? ph_arena_bytes(&delivery->arena, outside->forwarder) : user},
         ph_arena_bytes(&delivery->arena, owner),

@@ -55,6 +55,8 @@ struct ph_smtp_filter_call {
     struct ph_conn *conn;    /* of an SMTP session, for the filters of that layer; only on a worker */
     const char *tls_version; /* NULL: no TLS */
     const char *tls_cipher;
+    const char *certificate_subject; /* the common names in a verified client certificate; NULL: none */
+    const char *certificate_issuer;
     const char *helo;      /* empty if there was none */
     const char *user;      /* NULL: not logged in */
     const char *mechanism; /* of the login */

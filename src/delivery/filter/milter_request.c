@@ -35,6 +35,8 @@ static void add_tls_macros(struct ph_milter_session *session, const struct ph_sm
         add_macro(session, "tls_version", call->tls_version);
         add_macro(session, "cipher", cipher);
         add_macro(session, "cipher_bits", strstr(cipher, "128") != NULL ? "128" : "256");
+        add_macro(session, "cert_subject", call->certificate_subject);
+        add_macro(session, "cert_issuer", call->certificate_issuer);
     }
 }
 

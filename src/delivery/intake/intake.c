@@ -13,12 +13,12 @@ enum { USER_AGE_MAX_US = 1000 * 1000, MESSAGE_ID_BYTES_MAX = 1024 };
 
 /* ---- The envelope ---- */
 
-/* The null sender is everybody's: notifications have it. */
+/* The null sender is everybody's, because notifications have it, unless senders are strict. */
 int ph_delivery_check_sender(struct ph_delivery *delivery, struct ph_error *err)
 {
     struct ph_error reason = {0};
     if (delivery->is_sender_checked || !ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) ||
-        delivery->sender.len == 0) {
+        (delivery->sender.len == 0 && !delivery->shared->options.has_strict_senders)) {
         return PH_OK;
     }
     const int result = ph_deliveries_check_sender(delivery->shared, delivery->origin.account,
@@ -115,7 +115,7 @@ void ph_intake_read_message_id(struct ph_delivery *delivery)
 static int check_author(struct ph_delivery *delivery)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
-    const bool is_authored = ph_delivery_has(delivery, PH_ORIGIN_AUTHORED);
+    const bool is_authored = ph_delivery_has(delivery, PH_ORIGIN_AUTHORED) || options->has_strict_senders;
     struct ph_bytes from;
     if (!ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) || delivery->is_resumed) {
         return PH_OK;
@@ -132,12 +132,13 @@ static int check_author(struct ph_delivery *delivery)
         return ph_fail(&delivery->error, PH_EDENIED,
                        "the message has no header in which From can be checked");
     }
-    const struct ph_author author = {delivery->shared,
-                                     delivery->origin.account,
-                                     &delivery->lookup,
-                                     &delivery->error,
-                                     .ignores_names = is_free || !options->checks_from_header,
-                                     .checks_only_isolation = is_free};
+    const struct ph_author author = {
+        delivery->shared,
+        delivery->origin.account,
+        &delivery->lookup,
+        &delivery->error,
+        .ignores_names = is_free || !(options->checks_from_header || options->has_strict_senders),
+        .checks_only_isolation = is_free};
     const int result = ph_sender_check_header(&author, delivery->header);
     ph_arena_reset(&delivery->lookup);
     return result == PH_OK || result == PH_EDENIED ? result : (delivery->error.code = PH_EUNAVAILABLE);

@@ -5,6 +5,7 @@
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
 #include "account/user_name.h"
+#include "base/text/spelling.h"
 #include "delivery/delivery-private.h"
 #include "delivery/intake/from.h"
 #include "delivery/policy/policy.h"
@@ -92,10 +93,22 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     return is_answer ? ph_fail(err, PH_EDENIED, "the sender address does not belong to this user") : rc;
 }
 
+static int check_strictly(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes sender,
+                          struct ph_arena *arena, struct ph_error *err)
+{
+    return ph_address_eq(sender, ph_user_address(accounts, user, arena))
+               ? PH_OK
+               : ph_fail(err, PH_EDENIED,
+                         "the sender must be the address that has logged in (smtp.strict_senders)");
+}
+
 int ph_deliveries_check_sender(struct ph_deliveries *deliveries, struct ph_bytes user, struct ph_bytes sender,
                                struct ph_arena *arena, struct ph_error *err)
 {
     const struct ph_deliveries_options *options = &deliveries->options;
+    if (options->has_strict_senders) {
+        return check_strictly(options->accounts, user, sender, arena, err);
+    }
     return options->allows_any_sender
                ? check_isolation(options->accounts, user, sender, arena, err)
                : ph_sender_check(options->accounts, options->subaddress_separator, user, sender, arena, err);
@@ -156,11 +169,14 @@ static int check_author_isolation(struct ph_bytes address, void *ctx)
 int ph_sender_check_header(const struct ph_author *author, struct ph_bytes header)
 {
     struct ph_author context = *author;
-    const struct ph_from_rules rules = {
-        author->checks_only_isolation ? check_author_isolation : check_address, check_mention, &context,
-        author->checks_only_isolation ? check_author_isolation : check_resent};
+    struct ph_from_rules rules = {author->checks_only_isolation ? check_author_isolation : check_address,
+                                  check_mention, &context,
+                                  author->checks_only_isolation ? check_author_isolation : check_resent};
+    const bool is_strict = author->deliveries->options.has_strict_senders;
+    rules.check_resent = is_strict ? NULL : rules.check_resent;
     const int result = ph_from_check(header, &rules, author->arena);
-    return result == PH_EDENIED ? ph_fail(author->err, result,
-                                          "the From or Sender header field is not an address of this user")
-                                : result;
+    return result == PH_EDENIED
+               ? ph_fail(author->err, result, "the From or Sender header field is not %s",
+                         is_strict ? "the address that has logged in" : "an address of this user")
+               : result;
 }

@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (struct ph_bytes rest = ph_buf_view(&message); ph_header_next(&rest, &field) && field.name.len > 0;) {
         count++;
     }
-    if (count != (template.text.len > 0 ? 8 : 7)) {
+    if (count != 8) {
         abort();
     }
     ph_buf_fini(&message);

@@ -24,7 +24,7 @@ int ph_letters_submit(struct ph_deliveries *deliveries, struct ph_job *job, bool
     if (result != PH_OK) {
         ph_log_event(deliveries->options.log, PH_LOG_INFO, "letter-dropped",
                      "%s was dropped: too many server-generated messages are queued",
-                     is_answer ? "a vacation reply or success report" : "a quota warning");
+                     is_answer ? "a vacation reply or notification" : "a quota warning");
     }
     return result;
 }

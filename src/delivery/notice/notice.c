@@ -11,6 +11,7 @@
 #include "delivery/header_text.h"
 #include "delivery/intake/from.h"
 #include "delivery/intake/sender.h"
+#include "delivery/language/choice.h"
 #include "delivery/notice/letter.h"
 #include "delivery/notice/original.h"
 #include "delivery/policy/rules.h"
@@ -56,6 +57,21 @@ void ph_notice_put_author(struct ph_buf *out, struct ph_bytes name, struct ph_by
     ph_buf_byte(out, '<');
     ph_idna_put_address(out, address);
     ph_buf_str(out, ">\r\n");
+}
+
+void ph_notice_put_daemon(struct ph_buf *out, const struct ph_wording *wording, const char *domain)
+{
+    static const char english[] = PH_TEXT("Mail Delivery System");
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const char *name = ph_say(wording, &arena, english, NULL);
+    const char *address = ph_arena_printf(&arena, "MAILER-DAEMON@%s", domain);
+    if (strcmp(name, english) == 0) {
+        ph_buf_printf(out, "From: %s <%s>\r\n", name, address);
+    } else {
+        ph_notice_put_author(out, ph_bytes_str(name), ph_bytes_str(address));
+    }
+    ph_arena_fini(&arena);
 }
 
 /* What a script writes passes the check of a submission. A part that fails is left out. */
@@ -169,23 +185,27 @@ static int submit_notice(struct ph_notice *notice, struct ph_error *err)
     return result;
 }
 
+static void log_notice(const struct ph_notice *notice, int result, const struct ph_error *err)
+{
+    struct ph_log_line line;
+    ph_log_begin(&line, notice->deliveries->options.log,
+                 ph_error_is_trouble(result) ? PH_LOG_ERROR : PH_LOG_INFO, notice->event);
+    if (notice->kind != NULL) {
+        ph_log_str(&line, "kind", notice->kind);
+    }
+    ph_log_bytes(&line, "to", notice->recipients[0]);
+    if (result != PH_OK) {
+        ph_log_error(&line, err);
+    }
+    ph_log_end(&line);
+}
+
 static void send_notice(struct ph_job *job)
 {
     struct ph_notice *notice = (struct ph_notice *)job;
     struct ph_error err = {0};
-    struct ph_log_line line;
     if (!ph_letters_are_ending(notice->deliveries)) {
-        const int result = submit_notice(notice, &err);
-        ph_log_begin(&line, notice->deliveries->options.log,
-                     ph_error_is_trouble(result) ? PH_LOG_ERROR : PH_LOG_INFO, notice->event);
-        if (notice->kind != NULL) {
-            ph_log_str(&line, "kind", notice->kind);
-        }
-        ph_log_bytes(&line, "to", notice->recipients[0]);
-        if (result != PH_OK) {
-            ph_log_error(&line, &err);
-        }
-        ph_log_end(&line);
+        log_notice(notice, submit_notice(notice, &err), &err);
     }
     free_notice(notice);
 }
@@ -229,6 +249,7 @@ struct ph_notice *ph_notice_add_report(struct ph_delivery *delivery, const char 
 {
     struct ph_notice *notice = ph_notice_add(delivery, event, 1);
     notice->origin.owner = ph_arena_bytes(&notice->arena, ph_term_domain(about->local));
+    notice->about = about;
     notice->origin.has_proven_recipient =
         ph_origin_proves_sender(delivery->origin.entry, delivery->verdict.is_sender_verified);
     notice->recipients[notice->recipient_count++] = ph_arena_bytes(&notice->arena, delivery->sender);
@@ -240,11 +261,15 @@ void ph_notices_end(struct ph_delivery *delivery, bool is_stored)
     while (delivery->notices != NULL) {
         struct ph_notice *notice = delivery->notices;
         delivery->notices = notice->next;
-        if (is_stored && (notice->target == NO_TARGET || !delivery->targets.list[notice->target].is_full)) {
+        if (is_stored && !notice->has_joined &&
+            (notice->target == NO_TARGET || !delivery->targets.list[notice->target].is_full)) {
             ph_notice_send_later(notice);
-        } else {
-            free_notice(notice);
+            continue;
         }
+        if (notice->has_joined && (is_stored || ph_error_is_trouble(notice->refusal.code))) {
+            log_notice(notice, notice->refusal.code, &notice->refusal);
+        }
+        free_notice(notice);
     }
 }
 
@@ -351,8 +376,9 @@ int ph_notice_add_notification(struct ph_delivery *delivery, unsigned index,
     ph_buf_bytes(out, action->notify.fields);
     ph_buf_str(out, importance[action->notify.importance == 1 ? 0 : action->notify.importance == 3 ? 2 : 1]);
     ph_buf_str(out, "MIME-Version: 1.0\r\n");
-    ph_notice_put_text(out, action->notify.body.ptr != NULL ? action->notify.body
-                                                            : PH_BYTES("A new message has arrived."));
+    const struct ph_wording wording = ph_wording_for(delivery->shared, user, PH_BYTES(""));
+    const char *usual = ph_say(&wording, &notice->arena, PH_TEXT("A new message has arrived."), NULL);
+    ph_notice_put_text(out, action->notify.body.ptr != NULL ? action->notify.body : ph_bytes_str(usual));
     return PH_OK;
 }
 
@@ -370,29 +396,28 @@ void ph_notice_add_rejection(struct ph_delivery *delivery, unsigned index, const
     struct ph_arena *arena = &notice->arena;
     struct ph_buf *out = &notice->text;
     struct ph_original original;
-    struct ph_bytes local;
-    struct ph_bytes domain;
+    const struct ph_wording wording = ph_report_wording(delivery, &delivery->recipients[index]);
+    const char *help = ph_say_help_desk(&wording, arena);
     const struct ph_bytes recipient = ph_idna_address(delivery->recipients[index].address, arena);
     const char *address = ph_arena_strdup(arena, recipient);
     const char *id = delivery->id_text;
-    if (!ph_address_split(recipient, &local, &domain) || !ph_utf8_is_ascii(domain)) {
-        domain = ph_bytes_str(delivery->shared->options.hostname);
-    }
     ph_original_read(delivery->header, arena, &original);
-    ph_buf_printf(out, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <%s>\r\n",
-                  ph_arena_strdup(arena, domain),
-                  ph_arena_strdup(arena, ph_idna_address(delivery->sender, arena)));
-    ph_notice_put_subject(
-        out, ph_bytes_str(ph_arena_printf(arena, "Rejected: %s", ph_arena_strdup(arena, original.subject))));
+    ph_notice_put_daemon(out, &wording, ph_report_domain(delivery, &delivery->recipients[index], arena));
+    ph_buf_printf(out, "To: <%s>\r\n", ph_arena_strdup(arena, ph_idna_address(delivery->sender, arena)));
+    ph_notice_put_subject(out,
+                          ph_bytes_str(ph_say(&wording, arena, PH_TEXT("Rejected: {{subject}}"), "subject",
+                                              ph_arena_strdup(arena, original.subject), NULL)));
     ph_buf_printf(out,
                   "Auto-Submitted: auto-replied (rejected)\r\nMIME-Version: 1.0\r\n"
                   "Content-Type: multipart/report; report-type=disposition-notification;\r\n"
                   "\tboundary=\"=_%s\"\r\n\r\n--=_%s\r\n",
                   id, id);
+    const char *start = ph_say(
+        &wording, arena, PH_TEXT("Your message to <{{address}}> was rejected by the recipient's filter:"),
+        "address", address, NULL);
     ph_notice_put_text(out,
-                       ph_bytes_str(ph_arena_printf(
-                           arena, "Your message to <%s> was rejected by the recipient's filter:\r\n\r\n%s",
-                           address, reason)));
+                       ph_bytes_str(ph_arena_printf(arena, "%s\n\n%s%s%s", start, reason,
+                                                    help == NULL ? "" : "\n\n", help == NULL ? "" : help)));
     ph_buf_printf(out,
                   "\r\n--=_%s\r\nContent-Type: message/disposition-notification\r\n\r\n"
                   "Reporting-UA: %s; Posthouse\r\nFinal-Recipient: %s; %s\r\n",

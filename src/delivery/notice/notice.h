@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Messages that a delivery causes: notifications (RFC 5436), the notice of a rejection (RFC 5429), success reports, and notices of
- * held mail. They are written during the delivery and sent after it, like vacation replies, so a crash or an overload can lose one.
+ * held mail. They are written during the delivery. Reports for the sender join its plan (report.c). The others are sent after it, like
+ * vacation replies, so a crash or an overload can lose one.
  */
 #ifndef PH_DELIVERY_NOTICE_H
 #define PH_DELIVERY_NOTICE_H
@@ -23,6 +24,9 @@ struct ph_notice {
     struct ph_bytes *recipients;
     size_t recipient_count;
     struct ph_buf text;
+    const struct ph_delivery_recipient *about; /* of a report, until the delivery ends */
+    bool has_joined;                           /* it is in the plan of the delivery, */
+    struct ph_error refusal;                   /* unless this says why it cannot be sent */
 };
 
 /* Starts a notice of the site, with the origin PH_ENTRY_REPORT and no sender, about the message with the id TRACE. */
@@ -46,6 +50,8 @@ void ph_notices_end(struct ph_delivery *delivery, bool is_stored);
 
 /* Appends a From field without any check. NAME may be empty, and may have encoded words. */
 void ph_notice_put_author(struct ph_buf *out, struct ph_bytes name, struct ph_bytes address);
+/* Appends the From field of a report: MAILER-DAEMON at DOMAIN. */
+void ph_notice_put_daemon(struct ph_buf *out, const struct ph_wording *wording, const char *domain);
 /* Appends a From field with WANTED, a script's :from, if that is an address of USER, and otherwise with FALLBACK. May block. */
 void ph_notice_put_from(struct ph_buf *out, struct ph_deliveries *deliveries, struct ph_bytes user,
                         struct ph_bytes wanted, struct ph_bytes fallback, struct ph_arena *arena);
@@ -64,5 +70,12 @@ void ph_notice_put_entity(struct ph_buf *out, struct ph_bytes entity);
 bool ph_report_is_passed_on(const struct ph_delivery_recipient *recipient);
 /* Writes the report that NOTIFY=SUCCESS asks for, if any. */
 void ph_report_prepare(struct ph_delivery *delivery);
+/* Adds the delivery's reports to its plan, if the server sends mail. One that its reader refuses is left out. */
+int ph_reports_join(struct ph_delivery *delivery) PH_MUST_USE;
+/* These return the domain for the From field, and the language, of a report about that recipient. */
+const char *ph_report_domain(const struct ph_delivery *delivery, const struct ph_delivery_recipient *about,
+                             struct ph_arena *arena);
+struct ph_wording ph_report_wording(const struct ph_delivery *delivery,
+                                    const struct ph_delivery_recipient *about);
 
 #endif

@@ -12,31 +12,43 @@
 
 /* ---- Placeholders ---- */
 
-/* Appends a rounded size, such as "1.5 GB". */
-static void put_octets(struct ph_buf *out, uint64_t octets)
+static const char *number_text(struct ph_arena *arena, uint64_t number)
 {
-    static const char *const units[] = {"bytes", "kB", "MB", "GB", "TB"};
+    return ph_arena_printf(arena, "%llu", (unsigned long long)number);
+}
+
+/* Returns a rounded size, such as "1.5 GB". */
+static const char *size_text(const struct ph_wording *wording, struct ph_arena *arena, uint64_t octets)
+{
+    static const char *const units[] = {PH_TEXT("{{number}} bytes"), PH_TEXT("{{number}} kB"),
+                                        PH_TEXT("{{number}} MB"), PH_TEXT("{{number}} GB"),
+                                        PH_TEXT("{{number}} TB")};
     unsigned unit = 0;
     uint64_t tenths = octets * 10;
     while (tenths >= 10000 && unit + 1 < sizeof units / sizeof units[0]) {
         tenths /= 1000;
         unit++;
     }
+    const char *number = number_text(arena, tenths / 10);
     if (unit > 0 && tenths < 100) {
-        ph_buf_printf(out, "%llu.%llu %s", (unsigned long long)(tenths / 10),
-                      (unsigned long long)(tenths % 10), units[unit]);
-    } else {
-        ph_buf_printf(out, "%llu %s", (unsigned long long)(tenths / 10), units[unit]);
+        number = ph_say(wording, arena, PH_TEXT("{{integer}}.{{fraction}}"), "integer", number, "fraction",
+                        number_text(arena, tenths % 10), NULL);
     }
+    return ph_say(wording, arena, units[unit], "number", number, NULL);
 }
 
 /* Appends the usage or the maximum, in terms of the limit that is closer to being reached. */
-static void put_amount(struct ph_buf *out, const struct ph_quota *quota, bool is_limit)
+static void put_amount(struct ph_buf *out, const struct ph_quota_letter *letter, bool is_limit)
 {
+    const struct ph_quota *quota = letter->quota;
     struct ph_quota by_size = *quota;
     by_size.max[PH_QUOTA_MESSAGES] = PH_QUOTA_UNLIMITED;
     if (ph_quota_percent(&by_size) == ph_quota_percent(quota)) {
-        put_octets(out, is_limit ? quota->max[PH_QUOTA_OCTETS] : quota->usage.octets);
+        struct ph_arena arena;
+        ph_arena_init(&arena, 0);
+        ph_buf_str(out, size_text(&letter->wording, &arena,
+                                  is_limit ? quota->max[PH_QUOTA_OCTETS] : quota->usage.octets));
+        ph_arena_fini(&arena);
     } else {
         ph_buf_u64(out, is_limit ? quota->max[PH_QUOTA_MESSAGES] : quota->usage.messages);
     }
@@ -56,9 +68,9 @@ static struct ph_bytes fill(struct ph_buf *out, struct ph_bytes text, const stru
         if (take(&text, "{percent}")) {
             ph_buf_u64(out, ph_quota_percent(letter->quota));
         } else if (take(&text, "{used}")) {
-            put_amount(out, letter->quota, false);
+            put_amount(out, letter, false);
         } else if (take(&text, "{limit}")) {
-            put_amount(out, letter->quota, true);
+            put_amount(out, letter, true);
         } else if (take(&text, "{user}")) {
             ph_buf_bytes(out, letter->user);
         } else if (take(&text, "{{")) {
@@ -153,63 +165,83 @@ int ph_quota_template_check_from(struct ph_bytes from, struct ph_error *err)
 
 /* ---- The message ---- */
 
-static void put_from(struct ph_buf *out, struct ph_bytes from, const char *hostname)
+static void put_from(struct ph_buf *out, struct ph_bytes from, const struct ph_quota_letter *letter,
+                     struct ph_arena *arena)
 {
-    struct ph_arena arena;
+    static const char english[] = PH_TEXT("Mail server");
+    const struct ph_wording *wording = &letter->wording;
+    const char *own = wording->site_name != NULL ? wording->site_name : ph_say(wording, arena, english, NULL);
+    const char *postmaster = ph_arena_printf(arena, "postmaster@%s", letter->hostname);
     struct ph_bytes name;
     struct ph_bytes address;
-    ph_arena_init(&arena, 0);
-    if (from.len > 0 && parse_from(from, &arena, &name, &address)) {
+    if (from.len > 0 && parse_from(from, arena, &name, &address)) {
         ph_notice_put_author(out, name, address);
+    } else if (strcmp(own, english) == 0) {
+        ph_buf_printf(out, "From: %s <%s>\r\n", own, postmaster);
     } else {
-        ph_buf_printf(out, "From: Mail server <postmaster@%s>\r\n", hostname);
+        ph_notice_put_author(out, ph_bytes_str(own), ph_bytes_str(postmaster));
     }
-    ph_arena_fini(&arena);
 }
 
-static void put_built_in_text(struct ph_buf *out, const struct ph_quota *quota)
+static void put_built_in_text(struct ph_buf *out, const struct ph_quota_letter *letter,
+                              struct ph_arena *arena)
 {
-    ph_buf_str(out, "Current quota usage of your account:\r\n\r\n");
+    const struct ph_quota *quota = letter->quota;
+    const struct ph_wording *wording = &letter->wording;
+    const char *help = ph_say_help_desk(wording, arena);
+    ph_buf_printf(out, "%s\n\n",
+                  ph_say(wording, arena, PH_TEXT("Current quota usage of your account:"), NULL));
     if (quota->max[PH_QUOTA_OCTETS] != PH_QUOTA_UNLIMITED) {
-        ph_buf_str(out, "    ");
-        put_octets(out, quota->usage.octets);
-        ph_buf_str(out, " of ");
-        put_octets(out, quota->max[PH_QUOTA_OCTETS]);
-        ph_buf_str(out, " used\r\n");
+        ph_buf_printf(out, "    %s\n",
+                      ph_say(wording, arena, PH_TEXT("{{used}} of {{limit}} used"), "used",
+                             size_text(wording, arena, quota->usage.octets), "limit",
+                             size_text(wording, arena, quota->max[PH_QUOTA_OCTETS]), NULL));
     }
     if (quota->max[PH_QUOTA_MESSAGES] != PH_QUOTA_UNLIMITED) {
-        ph_buf_printf(out, "    %llu of %llu messages stored\r\n", (unsigned long long)quota->usage.messages,
-                      (unsigned long long)quota->max[PH_QUOTA_MESSAGES]);
+        ph_buf_printf(out, "    %s\n",
+                      ph_say(wording, arena, PH_TEXT("{{used}} of {{limit}} messages stored"), "used",
+                             number_text(arena, quota->usage.messages), "limit",
+                             number_text(arena, quota->max[PH_QUOTA_MESSAGES]), NULL));
     }
-    ph_buf_str(out, "\r\nWhen the account is full, new mail is rejected and you cannot save messages "
-                    "or\r\ndrafts. You can still read and delete mail. To free space, delete "
-                    "messages you\r\nno longer need and empty the trash, which also counts towards "
-                    "the quota.\r\n");
+    ph_buf_printf(
+        out, "\n%s\n",
+        ph_say(wording, arena,
+               PH_TEXT("When the account is full, new mail is rejected and you cannot save messages or\n"
+                       "drafts. You can still read and delete mail. To free space, delete messages you\n"
+                       "no longer need and empty the trash, which also counts towards the quota."),
+               NULL));
+    if (help != NULL) {
+        ph_buf_printf(out, "\n%s\n", help);
+    }
 }
 
 void ph_quota_letter_put(struct ph_buf *out, const struct ph_quota_template *template,
                          const struct ph_quota_letter *letter)
 {
     struct ph_buf filled = PH_BUF(SIZE_MAX);
-    put_from(out, template->from, letter->hostname);
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    put_from(out, template->from, letter, &arena);
     ph_buf_str(out, "To: <");
     ph_idna_put_address(out, letter->user);
     ph_buf_str(out, ">\r\nSubject: ");
-    (void)fill(&filled,
-               template->subject.len > 0 ? template->subject : PH_BYTES("Your mailbox is {percent}% full"),
-               letter);
+    if (template->subject.len > 0) {
+        (void)fill(&filled, template->subject, letter);
+    } else {
+        ph_buf_str(&filled, ph_say(&letter->wording, &arena, PH_TEXT("Your mailbox is {{percent}}% full"),
+                                   "percent", number_text(&arena, ph_quota_percent(letter->quota)), NULL));
+    }
     ph_header_put_text(out, ph_buf_view(&filled), sizeof "Subject: " - 1);
     ph_buf_str(out, "\r\nDate: ");
     ph_date_put(out, letter->now_us);
-    ph_buf_str(out, "\r\nMIME-Version: 1.0\r\n");
+    ph_buf_str(out, "\r\nMIME-Version: 1.0\r\nAuto-Submitted: auto-generated\r\n");
+    ph_buf_clear(&filled);
     if (template->text.len > 0) {
-        ph_buf_clear(&filled);
         (void)fill(&filled, template->text, letter);
-        ph_buf_str(out, "Auto-Submitted: auto-generated\r\n");
-        ph_notice_put_text(out, ph_buf_view(&filled));
     } else {
-        ph_buf_str(out, "Content-Type: text/plain; charset=utf-8\r\nAuto-Submitted: auto-generated\r\n\r\n");
-        put_built_in_text(out, letter->quota);
+        put_built_in_text(&filled, letter, &arena);
     }
+    ph_notice_put_text(out, ph_buf_view(&filled));
     ph_buf_fini(&filled);
+    ph_arena_fini(&arena);
 }

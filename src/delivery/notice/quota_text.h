@@ -7,7 +7,7 @@
 #define PH_DELIVERY_QUOTA_TEXT_H
 
 #include "base/buf.h"
-#include "base/error.h"
+#include "delivery/language/catalog.h"
 
 struct ph_quota;
 
@@ -30,6 +30,7 @@ struct ph_quota_letter {
     uint64_t now_us;
     struct ph_bytes user;
     const struct ph_quota *quota;
+    struct ph_wording wording;
 };
 /* Appends the whole message. */
 void ph_quota_letter_put(struct ph_buf *out, const struct ph_quota_template *template,

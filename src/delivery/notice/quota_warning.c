@@ -9,6 +9,7 @@
 
 #include "base/jobs.h"
 #include "base/mem.h"
+#include "delivery/language/choice.h"
 #include "delivery/notice/letter.h"
 #include "mailbox/user/quota.h"
 
@@ -72,7 +73,8 @@ static void warn(struct ph_job *job)
         struct ph_buf text = PH_BUF(SIZE_MAX); /* the template's length is limited */
         if (result == PH_OK) {
             const struct ph_quota_letter letter = {options->hostname, ph_real_us(options->clock), user,
-                                                   &quota};
+                                                   &quota,
+                                                   ph_wording_for(warning->deliveries, user, PH_BYTES(""))};
             const struct ph_quota_template template = template_of(warning->deliveries);
             ph_quota_letter_put(&text, &template, &letter);
             result = deliver(warning->deliveries, user, ph_buf_view(&text), &err);

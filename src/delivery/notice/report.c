@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The success report for local recipients (RFC 3461 sections 5.2.3 and 5.2.7.3, in the format of RFC 3464 and RFC 6533). It is sent
- * like a vacation reply, so a crash or an overload can lose it. The outbound runner writes all other reports.
+ * The reports that a delivery owes its sender: of success (RFC 3461 sections 5.2.3 and 5.2.7.3), and of a recipient's rejection. They
+ * join the plan of the message as queued mail, so they are as durable as the message, and leave only after it is stored.
+ *
+ * A report for a local address is queued as it was named, and delivered when it is resumed. The scripts of its reader thus cannot delay
+ * or fail the message that it is about.
  */
 #include "base/text/idna.h"
-#include "base/utf8.h"
+#include "delivery/filing/filing.h"
+#include "delivery/language/choice.h"
+#include "delivery/notice/dsn.h"
 #include "delivery/notice/notice.h"
+#include "delivery/policy/rules.h"
 
 enum { RETURNED_BYTES_MAX = 32 * 1024 };
 
@@ -21,98 +27,156 @@ static bool wants_report(const struct ph_delivery *delivery, unsigned index)
            ph_delivery_recipient_result(delivery, index) == PH_OK;
 }
 
-static void put_status(struct ph_buf *out, const struct ph_delivery *delivery, struct ph_arena *arena)
+/* The recipient's domain is the one that has a DKIM key. */
+const char *ph_report_domain(const struct ph_delivery *delivery, const struct ph_delivery_recipient *about,
+                             struct ph_arena *arena)
 {
-    ph_buf_printf(out, "Reporting-MTA: dns; %s\r\n", delivery->shared->options.hostname);
-    if (delivery->outgoing.envelope_id != NULL) {
-        ph_buf_printf(out, "Original-Envelope-Id: %s\r\n", delivery->outgoing.envelope_id);
-    }
-    for (unsigned i = 0; i < delivery->recipient_count; i++) {
-        const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
-        if (!wants_report(delivery, i)) {
-            continue;
-        }
-        ph_buf_str(out, "\r\n");
-        if (recipient->original != NULL) {
-            ph_buf_printf(out, "Original-Recipient: %s\r\n", recipient->original);
-        }
-        const struct ph_bytes address = ph_idna_address(recipient->address, arena);
-        ph_buf_printf(out, "Final-Recipient: %s; ", ph_utf8_is_ascii(address) ? "rfc822" : "utf-8");
-        ph_buf_bytes(out, address);
-        ph_buf_printf(out, "\r\nAction: %s\r\nStatus: 2.0.0\r\n",
-                      recipient->remote_count == 0 ? "delivered" : "expanded");
-    }
-}
-
-static void put_part(struct ph_buf *out, const struct ph_delivery *delivery, const char *type,
-                     struct ph_bytes content)
-{
-    ph_buf_printf(out, "\r\n--=_%s\r\nContent-Type: %s\r\n%s\r\n", delivery->id_text, type,
-                  ph_utf8_is_ascii(content) ? "" : "Content-Transfer-Encoding: 8bit\r\n");
-    ph_buf_bytes(out, content);
-}
-
-/* Returns the whole fields at the start of HEADER that fit into a report. */
-static struct ph_bytes returned_fields(struct ph_bytes header)
-{
-    struct ph_header_field field;
-    struct ph_bytes rest = header;
-    size_t len = 0;
-    while (ph_header_next(&rest, &field) && len + field.whole.len <= RETURNED_BYTES_MAX) {
-        len += field.whole.len;
-    }
-    return ph_bytes_first(header, len);
-}
-
-static void put_report(struct ph_buf *out, const struct ph_delivery *delivery, unsigned first,
-                       struct ph_bytes header)
-{
-    struct ph_buf status = PH_BUF(out->max);
     struct ph_bytes local;
     struct ph_bytes domain;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const struct ph_bytes sender = ph_idna_address(delivery->sender, &arena);
-    /* The recipient's domain is the one that has a DKIM key. */
-    if (!ph_address_split(delivery->recipients[first].address, &local, &domain) ||
-        ph_idna_to_ascii(domain, &arena, &domain, NULL) != PH_OK) {
-        domain = ph_bytes_str(delivery->shared->options.hostname);
-    }
-    put_status(&status, delivery, &arena);
-    const char *type = ph_utf8_is_ascii(ph_buf_view(&status)) ? "delivery-status" : "global-delivery-status";
-    ph_buf_printf(
-        out,
-        "From: Mail Delivery System <MAILER-DAEMON@%.*s>\r\nTo: <%.*s>\r\n"
-        "Subject: Successful delivery report\r\nAuto-Submitted: auto-replied\r\nMIME-Version: 1.0\r\n"
-        "Content-Type: multipart/report; report-type=%s;\r\n\tboundary=\"=_%s\"\r\n",
-        (int)domain.len, (const char *)domain.ptr, (int)sender.len, (const char *)sender.ptr, type,
-        delivery->id_text);
-    put_part(out, delivery, "text/plain; charset=us-ascii",
-             PH_BYTES("Your message was delivered to the recipients listed in the attached report.\r\n"
-                      "This does not mean that it has been read.\r\n"));
-    put_part(out, delivery, type[0] == 'd' ? "message/delivery-status" : "message/global-delivery-status",
-             ph_buf_view(&status));
-    header = returned_fields(header);
-    put_part(out, delivery, ph_utf8_is_ascii(header) ? "text/rfc822-headers" : "message/global-headers",
-             header);
-    ph_buf_printf(out, "\r\n--=_%s--\r\n", delivery->id_text);
-    ph_buf_fini(&status);
-    ph_arena_fini(&arena);
+    return ph_address_split(about->address, &local, &domain) &&
+                   ph_idna_to_ascii(domain, arena, &domain, NULL) == PH_OK
+               ? ph_arena_strdup(arena, domain)
+               : delivery->shared->options.hostname;
 }
 
+static bool is_only_redirected(const struct ph_delivery *delivery,
+                               const struct ph_delivery_recipient *recipient)
+{
+    for (unsigned i = 0; i < recipient->target_count; i++) {
+        const struct ph_filing *filing = delivery->targets.list[recipient->targets[i]].filing;
+        if (filing != NULL && filing->redirects != NULL && filing->copy_count == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool share_report(const struct ph_delivery_recipient *one, const struct ph_delivery_recipient *other)
+{
+    return ph_bytes_eq(ph_term_domain(one->local), ph_term_domain(other->local));
+}
+
+/* Writes the report for the recipients from FIRST on that are in its domain, and marks them in IS_REPORTED. */
+static void put_report(struct ph_notice *notice, const struct ph_delivery *delivery, unsigned first,
+                       bool *is_reported)
+{
+    static const struct ph_queue_result success = {PH_QUEUE_SENT, "", "", "", false};
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    struct ph_arena *arena = &notice->arena;
+    const struct ph_delivery_recipient *about = &delivery->recipients[first];
+    struct ph_dsn_entry *entries = ph_arena_alloc(arena, delivery->recipient_count * sizeof *entries);
+    struct ph_queue_message message = {
+        .id = delivery->id,
+        .sender = ph_arena_strdup(arena, delivery->sender),
+        .envelope_id = ph_arena_strdup(arena, ph_bytes_str(delivery->outgoing.envelope_id)),
+        .size = delivery->spool.size,
+        .queued_us = delivery->outgoing.resumed != NULL ? delivery->outgoing.resumed->queued_us
+                                                        : ph_uuid_unix_us(&delivery->id),
+        .recipients = ph_arena_alloc(arena, delivery->recipient_count * sizeof *message.recipients),
+        .origin.message_id = delivery->origin.by.message_id,
+    };
+    for (unsigned i = first; i < delivery->recipient_count; i++) {
+        const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
+        if (share_report(about, recipient) && wants_report(delivery, i)) {
+            const bool is_passed_on = recipient->remote_count > 0 || is_only_redirected(delivery, recipient);
+            is_reported[i] = true;
+            const unsigned at = message.recipient_count++;
+            message.recipients[at] =
+                (struct ph_queue_recipient){ph_arena_strdup(arena, recipient->address),
+                                            ph_arena_strdup(arena, ph_bytes_str(recipient->original))};
+            entries[at] =
+                (struct ph_dsn_entry){at, is_passed_on ? PH_DSN_EXPANDED : PH_DSN_DELIVERED, &success};
+        }
+    }
+    const struct ph_dsn dsn = {
+        .id = ph_uuid_gen_next(options->ids),
+        .hostname = options->hostname,
+        .from_domain = ph_report_domain(delivery, about, arena),
+        .now_us = ph_real_us(options->clock),
+        .message = &message,
+        .original = ph_bytes_first(delivery->header, RETURNED_BYTES_MAX),
+        .entries = entries,
+        .entry_count = message.recipient_count,
+        .wording = ph_report_wording(delivery, about),
+    };
+    ph_dsn_write(&dsn, &notice->text);
+}
+
+struct ph_wording ph_report_wording(const struct ph_delivery *delivery,
+                                    const struct ph_delivery_recipient *about)
+{
+    const struct ph_bytes reader =
+        ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) ? delivery->origin.account : delivery->sender;
+    return ph_wording_for(delivery->shared, reader, ph_term_domain(about->local));
+}
+
+/* Each domain makes its own report, which has its language and signature, and goes to its journal. */
 void ph_report_prepare(struct ph_delivery *delivery)
 {
-    unsigned first = 0;
+    bool *is_reported = NULL;
     if (!ph_deliveries_can_send(delivery->shared) || delivery->sender.len == 0 ||
         !ph_delivery_may_report(delivery)) {
         return;
     }
-    while (first < delivery->recipient_count && !wants_report(delivery, first)) {
-        first++;
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        if (wants_report(delivery, i) && (is_reported == NULL || !is_reported[i])) {
+            is_reported = is_reported != NULL ? is_reported
+                                              : ph_arena_zalloc(&delivery->arena, delivery->recipient_count);
+            put_report(ph_notice_add_report(delivery, "success-report", &delivery->recipients[i]), delivery,
+                       i, is_reported);
+        }
     }
-    if (first < delivery->recipient_count) {
-        struct ph_notice *notice =
-            ph_notice_add_report(delivery, "success-report", &delivery->recipients[first]);
-        put_report(&notice->text, delivery, first, delivery->header);
+}
+
+/* ---- Joining the plan ---- */
+
+static bool is_permanent(int result)
+{
+    return result == PH_ENOTFOUND || result == PH_EINVALID || result == PH_EDENIED ||
+           result == PH_ECONFLICT || result == PH_ELIMIT;
+}
+
+/* The queue also retries an address that cannot be looked up now. */
+static int address_report(struct ph_delivery *report, struct ph_bytes address, struct ph_error *err)
+{
+    unsigned index = 0;
+    int result = ph_delivery_add_recipient(report, address, &index, err);
+    if (result == PH_OK ? !report->recipients[index].is_direct : !is_permanent(result)) {
+        ph_delivery_set_not_before(report, ph_real_us(report->shared->options.clock));
+        report->verdict.is_sender_verified = report->origin.has_proven_recipient; /* for resume.c */
+        result = result == PH_OK ? PH_OK : ph_delivery_add_unresolved(report, address, err);
     }
+    return result;
+}
+
+static int join(struct ph_delivery *delivery, struct ph_notice *notice)
+{
+    struct ph_delivery *report = ph_pipeline_add(delivery, &notice->origin);
+    struct ph_error *err = &notice->refusal;
+    report->outgoing.about = notice->about;
+    int result = notice->text.has_overflowed ? ph_fail(err, PH_ELIMIT, "the report is too long")
+                                             : address_report(report, notice->recipients[0], err);
+    result = result == PH_OK ? ph_delivery_write(report, ph_buf_view(&notice->text), err) : result;
+    if (result == PH_OK) {
+        result = ph_pipeline_join(delivery, report);
+        *err = result == PH_OK ? (struct ph_error){0} : report->error;
+    }
+    notice->has_joined = true;
+    return result == PH_OK || is_permanent(result)
+               ? PH_OK
+               : ph_fail(&delivery->error, PH_EUNAVAILABLE, "cannot store the report for the sender: %.200s",
+                         err->text);
+}
+
+int ph_reports_join(struct ph_delivery *delivery)
+{
+    int result = PH_OK;
+    if (delivery->is_dry_run || !ph_deliveries_can_send(delivery->shared)) {
+        return PH_OK;
+    }
+    for (struct ph_notice *notice = delivery->notices; result == PH_OK && notice != NULL;
+         notice = notice->next) {
+        result = notice->origin.entry == PH_ENTRY_REPORT ? join(delivery, notice) : PH_OK;
+    }
+    return result;
 }

@@ -9,6 +9,7 @@
 #include "base/text/spelling.h"
 #include "delivery/filing/filing.h"
 #include "delivery/intake/sender.h"
+#include "delivery/language/choice.h"
 #include "delivery/notice/letter.h"
 #include "delivery/notice/notice.h"
 #include "delivery/notice/original.h"
@@ -189,7 +190,11 @@ static void put_letter(struct ph_buf *out, struct ph_vacation_answer *answer,
         subject = ph_buf_view(&automatic);
     }
     if (text.len == 0 && vacation->html.len == 0) {
-        text = PH_BYTES("I am out of the office and will read your message when I return.\r\n");
+        const struct ph_wording wording = ph_wording_for(answer->deliveries, answer->user, PH_BYTES(""));
+        const char *usual =
+            ph_say(&wording, &answer->arena,
+                   PH_TEXT("I am out of the office and will read your message when I return."), NULL);
+        text = ph_bytes_str(ph_arena_printf(&answer->arena, "%s\r\n", usual));
     }
     ph_notice_put_from(out, answer->deliveries, answer->user, answer->from, answer->address, &answer->arena);
     ph_buf_str(out, "To: <");

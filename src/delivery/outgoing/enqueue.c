@@ -363,7 +363,7 @@ static void report_holds(struct ph_delivery *delivery)
 int ph_enqueue_confirm(struct ph_delivery *delivery)
 {
     report_holds(delivery);
-    for (struct ph_delivery *copy = delivery->journal_copies; copy != NULL; copy = copy->next) {
+    for (struct ph_delivery *copy = delivery->joined; copy != NULL; copy = copy->next) {
         report_holds(copy);
     }
     return delivery->outgoing.has_queued

@@ -63,8 +63,11 @@ static void add_sender(struct journals *journals)
         return;
     }
     (void)!ph_address_canonical(delivery->sender, &delivery->arena, &sender, NULL);
-    struct journal *own[] = {journal_of(journals, account, PH_BYTES("")),
-                             ph_bytes_eq(sender, account) || (account.len > 0 && delivery->sender.len == 0)
+    const struct ph_delivery_recipient *about = delivery->outgoing.about;
+    struct journal *own[] = {about != NULL ? journal_of(journals, about->owner, about->local)
+                                           : journal_of(journals, account, PH_BYTES("")),
+                             about != NULL || ph_bytes_eq(sender, account) ||
+                                     (account.len > 0 && delivery->sender.len == 0)
                                  ? NULL
                                  : journal_of(journals, PH_BYTES(""), sender)};
     for (size_t i = 0; i < 2; i++) {
@@ -308,10 +311,7 @@ static int address_copy(struct ph_delivery *copy, const struct journal *journal)
 static int add_copy(struct ph_delivery *delivery, const struct journal *journal)
 {
     const struct ph_origin origin = {.entry = PH_ENTRY_JOURNAL, .by.trace = delivery->origin.by.trace};
-    struct ph_delivery *copy = ph_delivery_new(delivery->shared, &origin, PH_BYTES(""));
-    copy->is_dry_run = delivery->is_dry_run;
-    copy->next = delivery->journal_copies;
-    delivery->journal_copies = copy;
+    struct ph_delivery *copy = ph_pipeline_add(delivery, &origin);
     int result = address_copy(copy, journal);
     if (result != PH_OK) {
         return result;
@@ -328,10 +328,9 @@ static int add_copy(struct ph_delivery *delivery, const struct journal *journal)
             copy, ph_bytes_str(ph_arena_printf(&copy->arena, "\r\n--=_%s--\r\n", copy->id_text)), &reason);
     }
     if (result == PH_OK) {
-        result = ph_pipeline_join(copy, delivery->plan);
+        result = ph_pipeline_join(delivery, copy);
         reason = copy->error;
     }
-    delivery->outgoing.has_queued = delivery->outgoing.has_queued || copy->outgoing.has_queued;
     for (const struct ph_outcome *one = ph_delivery_outcomes(copy); delivery->is_dry_run && one != NULL;
          one = one->next) {
         ph_outcome_add(delivery,

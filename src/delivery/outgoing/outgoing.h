@@ -58,8 +58,9 @@ struct ph_outgoing {
     bool has_used_id;  /* a queue message has the delivery's id */
     bool has_queued;   /* any message, also a redirect or a journal copy */
     const char *limit; /* the name of the sending limit that holds the origin's own message; NULL: none */
-    struct ph_held_message *held; /* to report once the plan is stored */
-    const char *journal_fault;    /* why this journal copy is held; NULL: it is not */
+    struct ph_held_message *held;              /* to report once the plan is stored */
+    const char *journal_fault;                 /* why this journal copy is held; NULL: it is not */
+    const struct ph_delivery_recipient *about; /* of a report that has joined the plan of its message */
 };
 
 /* What all deliveries share while sending is on. */
@@ -133,6 +134,8 @@ int ph_queued_copy_build(struct ph_delivery *delivery, const struct ph_trace *tr
 bool ph_queued_copy_sign(struct ph_delivery *delivery,
                          void (*resume)(struct ph_delivery *delivery, const struct ph_trace *trace,
                                         int result));
+/* The same on this thread, for a small message whose plan is being built. */
+int ph_queued_copy_sign_now(struct ph_delivery *delivery) PH_MUST_USE;
 
 /* ---- enqueue.c: the only way into the queue ---- */
 

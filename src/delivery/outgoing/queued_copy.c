@@ -265,3 +265,15 @@ bool ph_queued_copy_sign(struct ph_delivery *delivery,
     ph_signer_sign(signer, &outgoing->sign);
     return true;
 }
+
+static void note_signed(struct ph_delivery *delivery, const struct ph_trace *trace, int result)
+{
+    (void)trace;
+    delivery->failure = result;
+}
+
+int ph_queued_copy_sign_now(struct ph_delivery *delivery)
+{
+    delivery->outgoing.sign.is_inline = true;
+    return ph_queued_copy_sign(delivery, note_signed) ? delivery->failure : PH_OK;
+}

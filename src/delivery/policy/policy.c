@@ -17,6 +17,7 @@ const struct ph_setting_info ph_settings[PH_SETTING_COUNT] = {
     [PH_SETTING_TOTAL_PER_DAY] = {"total-per-day", PH_SETTING_NUMBER, .is_of_domain = true, .weakest = "0"},
     [PH_SETTING_JOURNAL] = {"journal", PH_SETTING_ADDRESS, .weakest = "none"},
     [PH_SETTING_HOLD_NOTICE] = {"hold-notice", "on off", .weakest = "off"},
+    [PH_SETTING_LANGUAGE] = {"language", PH_SETTING_TAG},
 };
 
 struct ph_scope ph_scope_of(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
@@ -61,7 +62,7 @@ bool ph_policy_is_weakest(const struct ph_rule *setting)
 {
     for (size_t i = 0; i < PH_SETTING_COUNT; i++) {
         if (ph_bytes_eq(setting->key, ph_bytes_str(ph_settings[i].name))) {
-            return ph_settings[i].weakest != NULL &&
+            return ph_settings[i].weakest == NULL ||
                    ph_bytes_eq(setting->value, ph_bytes_str(ph_settings[i].weakest));
         }
     }

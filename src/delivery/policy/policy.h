@@ -19,6 +19,7 @@ enum ph_setting {
     PH_SETTING_TOTAL_PER_DAY,
     PH_SETTING_JOURNAL,
     PH_SETTING_HOLD_NOTICE,
+    PH_SETTING_LANGUAGE,
     PH_SETTING_COUNT
 };
 
@@ -26,10 +27,11 @@ enum ph_scope_level { PH_SCOPE_USER, PH_SCOPE_DOMAIN, PH_SCOPE_SITE, PH_SCOPE_LE
 
 #define PH_SETTING_NUMBER "NUMBER"   /* decimal; 0 means no limit */
 #define PH_SETTING_ADDRESS "ADDRESS" /* an ACCOUNT, an ADDRESS, or "none" */
+#define PH_SETTING_TAG "TAG"         /* a language; no value restricts anything */
 
 struct ph_setting_info {
     const char *name;
-    const char *values;  /* one of the two above, or the allowed words */
+    const char *values;  /* one of the three above, or the allowed words */
     bool is_of_domain;   /* it can be set only for a domain */
     const char *weakest; /* the value that restricts nothing */
 };

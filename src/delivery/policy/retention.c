@@ -18,9 +18,20 @@ static bool is_for_all(const struct ph_rule *rule)
 unsigned ph_retention_days(const struct ph_rule *rule)
 {
     uint64_t days = 0;
-    return rule != NULL && ph_bytes_to_u64(rule->value, &days) && days <= PH_RETENTION_DAYS_MAX
+    struct ph_bytes words = rule == NULL ? PH_BYTES("") : rule->value;
+    return ph_bytes_to_u64(ph_bytes_next_word(&words), &days) && days <= PH_RETENTION_DAYS_MAX
                ? (unsigned)days
                : 0;
+}
+
+bool ph_retention_follows_expires(const struct ph_rule *rule)
+{
+    return rule != NULL && ph_bytes_has_word(rule->value, PH_BYTES(PH_RETENTION_EXPIRES));
+}
+
+bool ph_retention_deletes(const struct ph_rule *rule)
+{
+    return ph_retention_days(rule) > 0 || ph_retention_follows_expires(rule);
 }
 
 /* ---- The rule of a mailbox ---- */
@@ -50,13 +61,22 @@ static bool keeps_longer(const struct ph_rule *rule, const struct ph_rule *other
     return ph_retention_days(other) > 0 && (days == 0 || days > ph_retention_days(other));
 }
 
+bool ph_retention_weakens(const struct ph_rule *rule, const struct ph_rule *other)
+{
+    return keeps_longer(rule, other) ||
+           (ph_retention_follows_expires(other) && !ph_retention_follows_expires(rule));
+}
+
 /* Only a mailbox with several special uses, or a name in two normalization forms, can have two rules of the same rank. */
 static const struct ph_rule *better(const struct ph_rule *best, const struct ph_rule *rule,
                                     const struct ph_mailbox_level *mailbox)
 {
     const unsigned rank = rank_of(rule, mailbox);
     const unsigned best_rank = best == NULL ? NO_MATCH : rank_of(best, mailbox);
-    return rank < best_rank || (rank == best_rank && keeps_longer(rule, best)) ? rule : best;
+    return rank < best_rank ||
+                   (rank == best_rank && ph_retention_weakens(rule, best) && !keeps_longer(best, rule))
+               ? rule
+               : best;
 }
 
 static const struct ph_rule *rules_of(struct ph_accounts *accounts, struct ph_bytes scope,
@@ -94,7 +114,7 @@ const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_
     const struct ph_rule *of_site = best == NULL || best->author == PH_AUTHOR_SITE
                                         ? NULL
                                         : find(accounts, &scope, mailbox, change, PH_AUTHOR_SITE, arena);
-    return keeps_longer(best, of_site) ? of_site : best;
+    return ph_retention_weakens(best, of_site) ? of_site : best;
 }
 
 const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
@@ -104,7 +124,7 @@ const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, c
     const struct ph_mailbox_level mailbox = {
         target, ph_bytes_starts(target, PH_BYTES("\\")) ? ph_use_find(ph_bytes_from(target, 1)) : 0};
     const struct ph_rule *of_site = find(accounts, scope, &mailbox, NULL, PH_AUTHOR_SITE, arena);
-    return keeps_longer(rule, of_site) ? of_site : NULL;
+    return ph_retention_weakens(rule, of_site) ? of_site : NULL;
 }
 
 bool ph_retention_covers(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena)
@@ -114,7 +134,7 @@ bool ph_retention_covers(struct ph_accounts *accounts, struct ph_bytes user, str
         bool is_last_scope = false;
         for (const struct ph_rule *rule = rules_of(accounts, scope.terms[level], arena); rule != NULL;
              rule = rule->next) {
-            if (ph_retention_days(rule) > 0) {
+            if (ph_retention_deletes(rule)) {
                 return true;
             }
             is_last_scope |= is_for_all(rule) && rule->author == PH_AUTHOR_SITE;
@@ -134,9 +154,13 @@ const char *ph_retention_describe(struct ph_accounts *accounts, const struct ph_
     scope = ph_bytes_eq(scope, PH_BYTES(PH_RULE_SITE))
                 ? PH_BYTES("all")
                 : ph_bytes_from(scope, ph_bytes_starts(scope, PH_BYTES("@")) ? 1 : 0);
-    return ph_arena_printf(arena, "%s, %s, %u day%s", ph_arena_strdup(arena, scope),
-                           (const char *)ph_mailbox_name_shown(target_of(rule), separator, arena).ptr, days,
-                           days == 1 ? "" : "s");
+    const char *period = ph_arena_printf(arena, "%u day%s", days, days == 1 ? "" : "s");
+    if (ph_retention_follows_expires(rule)) {
+        period = days == 0 ? "the Expires field" : ph_arena_printf(arena, "%s or the Expires field", period);
+    }
+    return ph_arena_printf(arena, "%s, %s, %s", ph_arena_strdup(arena, scope),
+                           (const char *)ph_mailbox_name_shown(target_of(rule), separator, arena).ptr,
+                           period);
 }
 
 /* ---- INBOX ---- */

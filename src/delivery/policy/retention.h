@@ -18,6 +18,8 @@
 #define PH_RETENTION_PREFIX "m:" /* of a key; a stored name, a special use such as "\Trash", or "*" follows */
 #define PH_RETENTION_ALL "*"
 #define PH_RETENTION_NEVER "never"
+#define PH_RETENTION_EXPIRES \
+    "expires" /* a value, or its word after the days; release 0.2.0 deletes nothing by such a rule */
 
 enum { PH_RETENTION_DAYS_MAX = 36500 };
 
@@ -36,8 +38,14 @@ const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_
 /* Returns the site's rule in SCOPE that deletes mail sooner than RULE would in the mailbox that RULE names, or NULL. */
 const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
                                                  const struct ph_rule *rule, struct ph_arena *arena);
-/* Returns the period of RULE, or 0 if it is NULL or deletes nothing. */
+/* Returns the period of RULE, or 0 if it is NULL or has none. */
 unsigned ph_retention_days(const struct ph_rule *rule);
+/* Reports whether RULE, which may be NULL, deletes a message at the date in its Expires field. */
+bool ph_retention_follows_expires(const struct ph_rule *rule);
+/* Reports whether it does that, or has a period. */
+bool ph_retention_deletes(const struct ph_rule *rule);
+/* Reports whether RULE keeps some mail longer than OTHER. Either may be NULL. */
+bool ph_retention_weakens(const struct ph_rule *rule, const struct ph_rule *other);
 /* Reports whether any rule of USER, their domain or the site deletes mail. */
 bool ph_retention_covers(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena);
 /* Returns a text such as "example.org, \Trash, 30 days". */

@@ -15,7 +15,7 @@
  *     PH_RULE_POSTER      ADDRESS of a group          ACCOUNT, GROUP, DOMAIN or NETWORK  PH_RULE_YES
  *     PH_RULE_SETTING     SCOPE                       the name in ph_settings            its value
  *     PH_RULE_FORWARD_TO  SCOPE                       ADDRESS or DOMAIN, outside         PH_RULE_YES
- *     PH_RULE_RETENTION   SCOPE                       mailboxes (retention.h)            days, or "never"
+ *     PH_RULE_RETENTION   SCOPE                       mailboxes (retention.h)            days, "expires", both, or "never"
  *     PH_RULE_ROUTE       ADDRESS or DOMAIN           empty                              the next hop
  *     PH_RULE_RELAY       ADDRESS or DOMAIN, outside  empty                              PH_RULE_YES
  *     PH_RULE_DESTINATION DOMAIN or PH_RULE_SITE      empty                              PH_DESTINATION_PAUSE or _SOFT_BOUNCE

@@ -11,7 +11,7 @@
 #include "net/form.h"
 
 /* Raise it with every change of a frame or of a reader's form. */
-enum { PH_FRONT_VERSION = 1 };
+enum { PH_FRONT_VERSION = 2 };
 
 enum ph_frame_type {
     PH_FRAME_NONE,
@@ -32,15 +32,16 @@ enum ph_frame_type {
     PH_FRAME_UNREAD,  /* input that the reader has not consumed */
 
     /* Control, to the front. */
-    PH_FRAME_SETTINGS, /* a part of a series of CERTIFICATEs and LISTENERs; the number is 1 in the last part */
+    PH_FRAME_SETTINGS,   /* a part of a series of the last three types; the number is 1 in the last part */
     PH_FRAME_CONNECTION, /* with the client's socket and the stream; the number is the listener's */
 
     /* Control, to the core. */
     PH_FRAME_ALIVE, /* the number is PH_FRONT_VERSION */
 
     /* In the settings. */
-    PH_FRAME_CERTIFICATE, /* a chain and its key in PEM, and a NUL; the number is 1 for TLS 1.3 only */
-    PH_FRAME_LISTENER, /* the number is its reader's; the payload is its rule for client certificates, if any */
+    PH_FRAME_CERTIFICATE, /* a chain and its key in PEM, and a NUL; the number is 1 for an alternative one */
+    PH_FRAME_LISTENER, /* the number is its reader's << 1 | is_for_servers; the payload is its rule for client certificates, if any */
+    PH_FRAME_PROFILE,  /* struct ph_tls_profile, as it is in memory */
 };
 
 enum {

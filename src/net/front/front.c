@@ -28,6 +28,7 @@ enum {
 struct listener {
     unsigned reader;
     struct ph_client_ca *client_ca;
+    bool is_for_servers;
 };
 
 struct ph_front {
@@ -83,15 +84,21 @@ static void put_settings(const struct ph_front *front, struct ph_buf *out)
 {
     struct ph_tls_context *tls = ph_pool_tls(front->pool);
     for (unsigned i = 0; tls != NULL && i < ph_tls_context_count(tls); i++) {
-        const size_t start = ph_frame_begin(out, PH_FRAME_CERTIFICATE, ph_tls_context_is_only_tls13(tls));
+        const size_t start = ph_frame_begin(out, PH_FRAME_CERTIFICATE, ph_tls_context_is_alternative(tls, i));
         ph_tls_context_export(tls, i, out);
         ph_buf_byte(out, '\0');
+        ph_frame_end(out, start);
+    }
+    if (tls != NULL) {
+        const size_t start = ph_frame_begin(out, PH_FRAME_PROFILE, 0);
+        ph_buf_append(out, ph_tls_context_profile(tls), sizeof(struct ph_tls_profile));
         ph_frame_end(out, start);
     }
     ph_tls_context_unref(&tls);
     for (size_t i = 0; i < front->listeners.count; i++) {
         const struct listener *listener = &front->listeners.items[i];
-        const size_t start = ph_frame_begin(out, PH_FRAME_LISTENER, listener->reader);
+        const size_t start =
+            ph_frame_begin(out, PH_FRAME_LISTENER, (listener->reader << 1U) | listener->is_for_servers);
         if (listener->client_ca != NULL) {
             ph_client_ca_export(listener->client_ca, out);
         }
@@ -308,7 +315,7 @@ unsigned ph_front_add_listener(struct ph_front *front, const struct ph_listener_
            front->options.readers[reader] != options->service->reader) {
         reader++;
     }
-    ph_array_push(&front->listeners, (struct listener){reader, options->client_ca});
+    ph_array_push(&front->listeners, (struct listener){reader, options->client_ca, options->is_for_servers});
     return (unsigned)front->listeners.count - 1;
 }
 

@@ -182,7 +182,11 @@ static int verify_client(struct ph_conn *conn, struct ph_bytes chain, struct ph_
     if (leaf == NULL) {
         return ph_fail(err, PH_EDENIED, "the client sent no usable certificate");
     }
-    return ph_client_ca_verify(ca, leaf, conn->front->chain, err) == X509_V_OK ? PH_OK : PH_EDENIED;
+    if (ph_client_ca_verify(ca, leaf, conn->front->chain, err) == X509_V_OK) {
+        return PH_OK;
+    }
+    ph_conn_client_check(conn).refused(conn, leaf, err);
+    return PH_EDENIED;
 }
 
 enum ph_turn ph_link_turn_handshake(struct ph_conn *conn)

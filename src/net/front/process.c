@@ -91,7 +91,7 @@ static int set_listener(struct front *front, size_t number, const struct ph_fram
                         struct ph_error *err)
 {
     const struct ph_reader *const *reader = front->process->readers;
-    for (uint32_t i = 0; i < frame->number && *reader != NULL; i++) {
+    for (uint32_t i = 0; i < frame->number >> 1U && *reader != NULL; i++) {
         reader++;
     }
     if (*reader == NULL) {
@@ -100,7 +100,7 @@ static int set_listener(struct front *front, size_t number, const struct ph_fram
     struct ph_client_ca *ca = NULL;
     const int result = frame->payload.len == 0 ? PH_OK : ph_client_ca_import(frame->payload, &ca, err);
     if (number == front->listeners.count) {
-        ph_array_push(&front->listeners, (struct ph_relay_listener){*reader, ca});
+        ph_array_push(&front->listeners, (struct ph_relay_listener){*reader, ca, (frame->number & 1U) != 0});
     } else if (ca != NULL && front->listeners.items[number].client_ca != NULL) {
         ph_client_ca_replace(front->listeners.items[number].client_ca, &ca);
     } else {
@@ -124,7 +124,7 @@ static int set_certificates(struct front *front, const struct ph_tls_options *op
 static int apply_settings(struct front *front, struct ph_error *err)
 {
     PH_ARRAY(struct ph_tls_certificate) certificates = {0};
-    bool is_only_tls13 = false;
+    struct ph_tls_profile profile = {0};
     size_t listeners = 0;
     int result = PH_OK;
     for (struct ph_bytes rest = ph_buf_view(&front->settings); result == PH_OK && rest.len > 0;) {
@@ -135,14 +135,16 @@ static int apply_settings(struct front *front, struct ph_error *err)
         } else if (frame.type == PH_FRAME_CERTIFICATE &&
                    ph_bytes_find(frame.payload, '\0') < frame.payload.len) {
             const char *pem = (const char *)frame.payload.ptr;
-            ph_array_push(&certificates, (struct ph_tls_certificate){"certificate", "key", pem, pem});
-            is_only_tls13 = frame.number != 0;
+            ph_array_push(&certificates,
+                          (struct ph_tls_certificate){"certificate", "key", pem, pem, frame.number != 0});
+        } else if (frame.type == PH_FRAME_PROFILE && frame.payload.len == sizeof profile) {
+            memcpy(&profile, frame.payload.ptr, sizeof profile);
         } else {
             result = ph_fail(err, PH_EBUG, "the settings are malformed");
         }
         rest = ph_bytes_from(rest, (size_t)len);
     }
-    const struct ph_tls_options options = {certificates.items, (unsigned)certificates.count, is_only_tls13};
+    const struct ph_tls_options options = {certificates.items, (unsigned)certificates.count, profile};
     result = result == PH_OK ? set_certificates(front, &options, err) : result;
     ph_array_fini(&certificates);
     ph_buf_wipe(&front->settings);

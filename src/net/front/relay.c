@@ -54,7 +54,8 @@ struct relay {
     enum phase phase;
     size_t output_left; /* of the OUTPUT frame that is arriving */
     unsigned mode;
-    bool needs_input;    /* the reader has seen all of client.in */
+    bool needs_input; /* the reader has seen all of client.in */
+    bool is_for_servers;
     bool tls_must_write; /* OpenSSL waits for the socket to take its output */
     bool has_told_end;   /* of the client's input */
     _Alignas(max_align_t) uint8_t state[];
@@ -207,7 +208,8 @@ static void start_tls(struct relay *relay)
     pthread_mutex_lock(&certificates->lock);
     relay->tls = certificates->tls == NULL ? NULL : ph_tls_context_ref(certificates->tls);
     pthread_mutex_unlock(&certificates->lock);
-    const char *failure = ph_tls_accept(relay->tls, relay->client.fd, &relay->check, &relay->ssl);
+    const char *failure =
+        ph_tls_accept(relay->tls, relay->client.fd, relay->is_for_servers, &relay->check, &relay->ssl);
     if (failure != NULL) {
         end_handshake(relay, &(struct ph_front_tls){.failure = ph_bytes_str(failure)});
         return;
@@ -505,6 +507,7 @@ void ph_relay_start(struct ph_relay_tools *tools, const struct ph_relay_listener
     struct relay *relay = ph_zalloc(sizeof *relay + listener->reader->state_bytes);
     relay->tools = tools;
     relay->reader = listener->reader;
+    relay->is_for_servers = listener->is_for_servers;
     relay->check = (struct ph_client_check){listener->client_ca, note_refusal, relay};
     relay->client = (struct side){relay, client_fd, .in = PH_BUF(SIZE_MAX), .out = PH_BUF(SIZE_MAX)};
     relay->core = (struct side){relay, core_fd, EPOLLIN, .in = PH_BUF(SIZE_MAX), .out = PH_BUF(SIZE_MAX)};

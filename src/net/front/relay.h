@@ -24,6 +24,7 @@ struct ph_relay_certificates {
 struct ph_relay_listener {
     const struct ph_reader *reader;
     struct ph_client_ca *client_ca; /* may be NULL */
+    bool is_for_servers;
 };
 
 /* What the connections of one thread share. */

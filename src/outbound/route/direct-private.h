@@ -12,6 +12,7 @@ struct ph_direct {
     atomic_uint pending;
     char alias_target[PH_HOST_NAME_MAX]; /* of the domain; empty if it is not an alias */
     bool is_implicit_mx;
+    uint16_t port;
     uint32_t ttl_seconds;
     struct ph_exchanger *exchangers; /* by preference */
     unsigned exchanger_count;

@@ -51,6 +51,8 @@ static void resolve_hosts(struct ph_route_lookup *lookup, const struct ph_dns_an
                                                         lookup->choice.policy_level >= PH_TLS_LEVEL_ENCRYPT);
     struct ph_direct *direct = ph_zalloc(sizeof *direct);
     direct->lookup = lookup;
+    direct->port =
+        lookup->choice.relay.endpoint.port != 0 ? lookup->choice.relay.endpoint.port : PH_SMTP_PORT;
     direct->is_implicit_mx = answer->status != PH_DNS_FOUND;
     direct->ttl_seconds = answer->ttl_seconds;
     (void)ph_domain_to_ascii(ph_bytes_str(answer->alias_target), direct->alias_target);
@@ -65,12 +67,14 @@ static void resolve_hosts(struct ph_route_lookup *lookup, const struct ph_dns_an
         /* Without MX records the host is the domain itself, and its address lookup decides (RFC 7672 section 2.2.2). */
         exchanger->wants_dane =
             follows_domain && router->options.uses_dane && (answer->is_secure || direct->is_implicit_mx);
+        exchanger->port = direct->port;
         exchanger->resolver = router->resolver;
         exchanger->done = release;
         exchanger->ctx = direct;
         ph_exchanger_resolve(exchanger, router->options.ip_versions);
     }
-    if (follows_domain && router->sts != NULL) {
+    /* A policy of MTA-STS is about the hosts on port 25. */
+    if (follows_domain && router->sts != NULL && direct->port == PH_SMTP_PORT) {
         ph_sts_find(router->sts, lookup->domain, on_sts_policy, direct);
     } else {
         release(direct);

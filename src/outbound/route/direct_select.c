@@ -36,7 +36,7 @@ PH_PRINTF(3, 4) static void refuse(struct refusal *refusal, const char *status, 
 static bool is_this_server(const struct ph_router_options *options, const struct ph_exchanger *exchanger)
 {
     for (unsigned i = 0; i < exchanger->addresses.count; i++) {
-        if (ph_router_is_own_address(options, &exchanger->addresses.list[i], PH_SMTP_PORT)) {
+        if (ph_router_is_own_address(options, &exchanger->addresses.list[i], exchanger->port)) {
             return true;
         }
     }
@@ -68,7 +68,8 @@ static bool take_addresses(const struct ph_direct *direct, const struct ph_excha
     const struct ph_host_addresses *found = &exchanger->addresses;
     for (unsigned i = 0; i < found->count; i++) {
         if (ph_router_allows(options, &found->list[i])) {
-            candidate->addresses[candidate->address_count++] = found->list[i];
+            candidate->addresses[candidate->address_count] = found->list[i];
+            candidate->addresses[candidate->address_count++].port = direct->port;
         }
     }
     if (candidate->address_count > 0) {
@@ -153,10 +154,17 @@ static bool apply_sts(const struct ph_direct *direct, struct candidate *candidat
 static bool choose_security(const struct ph_direct *direct, const struct ph_exchanger *exchanger,
                             struct candidate *candidate, struct refusal *refusal)
 {
-    candidate->host = (struct ph_route_host){.name = exchanger->name,
-                                             .preference = exchanger->preference,
-                                             .tls_level = direct->lookup->choice.policy_level,
-                                             .tls_names = candidate->tls_names};
+    const struct ph_route_choice *choice = &direct->lookup->choice;
+    /* A recipient's policy can raise the level of a route with a port, but not lower it. */
+    const bool has_own_level =
+        choice->relay.endpoint.port != 0 &&
+        (choice->policy_level < PH_TLS_LEVEL_ENCRYPT || choice->policy_level < choice->relay.tls_level);
+    candidate->host =
+        (struct ph_route_host){.name = exchanger->name,
+                               .preference = exchanger->preference,
+                               .tls_level = has_own_level ? choice->relay.tls_level : choice->policy_level,
+                               .is_implicit_tls = choice->relay.is_implicit_tls,
+                               .tls_names = candidate->tls_names};
     if (exchanger->dane == PH_DANE_FAILED) {
         refuse(refusal, "4.7.5", "DNS lookup of the TLSA records (DANE) of %s failed: %s", exchanger->name,
                exchanger->dane_failure);
@@ -195,8 +203,7 @@ static unsigned append_group(const struct candidate *group, unsigned count, stru
         for (unsigned i = 0; i < count; i++) {
             for (unsigned j = start; j < start + 2 && j < group[i].used_count; j++) {
                 hosts[total] = group[i].host;
-                hosts[total].address = group[i].addresses[j];
-                hosts[total++].address.port = PH_SMTP_PORT;
+                hosts[total++].address = group[i].addresses[j];
             }
         }
     }

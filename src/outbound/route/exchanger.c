@@ -5,8 +5,6 @@
 
 #include "dns/rdata.h"
 
-#define TLSA_PREFIX "_25._tcp."
-
 enum { USAGE_DANE_TA = 2, USAGE_DANE_EE = 3, MATCH_FULL = 0, MATCH_SHA256 = 1, MATCH_SHA512 = 2 };
 
 /* RFC 7672 section 3.1.3: the PKIX usages are unusable for SMTP. */
@@ -42,9 +40,9 @@ static void on_tlsa(void *ctx, const struct ph_dns_answer *answer);
 
 static void ask_tlsa(struct ph_exchanger *exchanger, const char *base)
 {
-    char name[sizeof TLSA_PREFIX + PH_HOST_NAME_MAX];
+    char name[sizeof "_65535._tcp." + PH_HOST_NAME_MAX];
     exchanger->tlsa_base = base;
-    if (snprintf(name, sizeof name, TLSA_PREFIX "%s", base) >= PH_HOST_NAME_MAX) {
+    if (snprintf(name, sizeof name, "_%u._tcp.%s", exchanger->port, base) >= PH_HOST_NAME_MAX) {
         on_tlsa(exchanger, &(struct ph_dns_answer){.status = PH_DNS_NO_DOMAIN, .reason = ""});
         return;
     }

@@ -18,6 +18,7 @@ struct ph_exchanger {
     /* Set by the caller; the rest starts as zeros. */
     char name[PH_HOST_NAME_MAX];
     unsigned preference;
+    uint16_t port;
     bool wants_dane;
     struct ph_resolver *resolver;
     void (*done)(void *ctx);

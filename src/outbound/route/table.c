@@ -193,6 +193,9 @@ const char *ph_route_table_describe(struct ph_route_table *table, const char *se
     if (choice.has_relay) {
         return ph_arena_printf(arena, "%s: relay %s", key, strchr(ph_hop_format(&relay, text), ':') + 1);
     }
+    if (relay.endpoint.port != 0) {
+        return ph_arena_printf(arena, "%s: the MX of %s, on port %u", key, domain, relay.endpoint.port);
+    }
     return choice.is_last_rule ? ph_arena_printf(arena, "the MX of %s", domain)
                                : ph_arena_printf(arena, "%s: the MX of %s", key, domain);
 }

@@ -17,7 +17,7 @@
 
 enum { PH_RELAY_TEXT_MAX = 256 };
 
-/* A rule without a relay uses only the last four members. */
+/* A rule without a relay has no host and no login. Without a port too, it uses only the last four members. */
 struct ph_relay {
     struct ph_endpoint endpoint; /* with a port */
     enum ph_tls_level tls_level;

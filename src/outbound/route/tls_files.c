@@ -10,13 +10,21 @@
 #include "net/tls.h"
 #include "net/x509_file.h"
 
-/* ROLE tells a certificate that is sent from one that is trusted. */
+/* ROLE tells the kinds of settings apart. */
+static void add_bytes(struct ph_route_tls *tls, uint8_t role, struct ph_bytes bytes)
+{
+    crypto_generichash_state state;
+    crypto_generichash_init(&state, tls->digest, sizeof tls->digest, sizeof tls->digest);
+    crypto_generichash_update(&state, &role, 1);
+    crypto_generichash_update(&state, bytes.ptr, bytes.len);
+    crypto_generichash_final(&state, tls->digest, sizeof tls->digest);
+}
+
 static void add_to_digest(struct ph_route_tls *tls, uint8_t role, const X509 *certificate)
 {
-    uint8_t input[1 + EVP_MAX_MD_SIZE + PH_ROUTE_TLS_DIGEST_BYTES] = {role};
-    (void)X509_digest(certificate, EVP_sha256(), input + 1, NULL);
-    memcpy(input + 1 + EVP_MAX_MD_SIZE, tls->digest, sizeof tls->digest);
-    crypto_generichash(tls->digest, sizeof tls->digest, input, sizeof input, NULL, 0);
+    uint8_t digest[EVP_MAX_MD_SIZE] = {0};
+    (void)X509_digest(certificate, EVP_sha256(), digest, NULL);
+    add_bytes(tls, role, ph_bytes_of(digest, sizeof digest));
 }
 
 static int use_certificate(struct ph_route_tls *tls, const struct ph_route_tls_files *files,
@@ -54,13 +62,33 @@ static int use_authorities(struct ph_route_tls *tls, const char *path, struct ph
     return result;
 }
 
+static int use_crls(struct ph_route_tls *tls, const char *path, struct ph_error *err)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(tls->context);
+    STACK_OF(X509_CRL) *crls = NULL;
+    int result = ph_x509_file_crls(path, &crls, err);
+    for (int i = 0; result == PH_OK && i < sk_X509_CRL_num(crls); i++) {
+        uint8_t digest[EVP_MAX_MD_SIZE] = {0};
+        (void)X509_CRL_digest(sk_X509_CRL_value(crls, i), EVP_sha256(), digest, NULL);
+        add_bytes(tls, 'r', ph_bytes_of(digest, sizeof digest));
+        if (X509_STORE_add_crl(store, sk_X509_CRL_value(crls, i)) != 1) {
+            result = ph_fail(err, PH_EUNAVAILABLE, "out of memory");
+        }
+    }
+    sk_X509_CRL_pop_free(crls, X509_CRL_free);
+    (void)X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+    X509_STORE_set_verify_cb(store, ph_x509_skip_crl_of_anchor);
+    return result;
+}
+
 int ph_route_tls_new(const struct ph_route_tls_files *files, struct ph_route_tls **out_tls,
                      struct ph_error *err)
 {
     struct ph_route_tls *tls = ph_zalloc(sizeof *tls);
     atomic_init(&tls->references, 1);
     tls->context = ph_client_tls_context_new();
-    int result = tls->context != NULL && SSL_CTX_dane_enable(tls->context) > 0
+    int result = tls->context != NULL && SSL_CTX_dane_enable(tls->context) > 0 &&
+                         ph_tls_profile_apply(&files->profile, tls->context)
                      ? PH_OK
                      : ph_fail(err, PH_EUNAVAILABLE, "cannot set up TLS for outgoing mail");
     if (result == PH_OK && files->certificate_file[0] != '\0') {
@@ -69,6 +97,12 @@ int ph_route_tls_new(const struct ph_route_tls_files *files, struct ph_route_tls
     if (result == PH_OK && files->ca_file[0] != '\0') {
         result = use_authorities(tls, files->ca_file, err);
     }
+    if (result == PH_OK && files->crl_file[0] != '\0') {
+        result = use_crls(tls, files->crl_file, err);
+    }
+    tls->ocsp = ph_ocsp_new(&files->ocsp);
+    add_bytes(tls, (uint8_t)files->ocsp.mode, ph_bytes_str(files->ocsp.url));
+    add_bytes(tls, 'p', ph_bytes_of(&files->profile, sizeof files->profile));
     if (result != PH_OK) {
         ph_route_tls_unref(&tls);
     }
@@ -90,6 +124,7 @@ void ph_route_tls_unref(struct ph_route_tls **tls)
     *tls = NULL;
     if (self != NULL && atomic_fetch_sub(&self->references, 1) == 1) {
         SSL_CTX_free(self->context);
+        ph_ocsp_free(&self->ocsp);
         free(self);
     }
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The client certificate and the CAs of one configured route. The object is immutable and reference-counted; a reload makes a new one.
+ * The client certificate, the CAs and the TLS profile of one configured route. The object is immutable and reference-counted; a reload makes a new one.
  *
  * Threads: any. Only ph_route_tls_new blocks.
  */
@@ -11,6 +11,8 @@
 
 #include <openssl/types.h>
 
+#include "net/ocsp.h"
+#include "net/tls_profile.h"
 #include "outbound/route.h"
 
 enum { PH_ROUTE_TLS_DIGEST_BYTES = 32 };
@@ -18,7 +20,8 @@ enum { PH_ROUTE_TLS_DIGEST_BYTES = 32 };
 struct ph_route_tls {
     SSL_CTX *context;
     bool has_authorities;                      /* the context trusts them, and no other CA may be added */
-    uint8_t digest[PH_ROUTE_TLS_DIGEST_BYTES]; /* of the certificates and the CAs */
+    uint8_t digest[PH_ROUTE_TLS_DIGEST_BYTES]; /* of all its settings */
+    struct ph_ocsp *ocsp;                      /* may be NULL */
     atomic_uint references;
 };
 
@@ -27,6 +30,9 @@ struct ph_route_tls_files {
     const char *certificate_file;
     const char *key_file;
     const char *ca_file;
+    const char *crl_file; /* these two need the CA file */
+    struct ph_ocsp_options ocsp;
+    struct ph_tls_profile profile;
 };
 
 /* PH_EINVALID names the file and the cause. */
@@ -35,7 +41,7 @@ int ph_route_tls_new(const struct ph_route_tls_files *files, struct ph_route_tls
 /* These three accept NULL for a route without such files. */
 struct ph_route_tls *ph_route_tls_ref(struct ph_route_tls *tls);
 void ph_route_tls_unref(struct ph_route_tls **tls);
-/* Returns the level for a host that would otherwise have LEVEL: a certificate needs TLS, and CAs need verification. */
+/* Returns the level for a host that would otherwise have LEVEL: a certificate or a profile needs TLS, and CAs need verification. */
 enum ph_tls_level ph_route_tls_level(const struct ph_route_tls *tls, enum ph_tls_level level);
 
 #endif

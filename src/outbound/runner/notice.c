@@ -6,6 +6,7 @@
 #include "account/address.h"
 #include "account/domain_settings.h"
 #include "delivery/expand/queued_names.h"
+#include "delivery/language/choice.h"
 #include "delivery/outgoing/sending.h"
 #include "delivery/outgoing/srs.h"
 #include "delivery/policy/rules.h"
@@ -160,6 +161,13 @@ static bool is_confidential(const struct ph_runner_options *options, const struc
            ph_deliveries_check_local(options->deliveries, message->sender, &ignored) != PH_ENOTFOUND;
 }
 
+/* The user of a local program's mail has no domain. */
+static const char *reader_of(const struct ph_queue_message *message)
+{
+    return message->user[0] != '\0' && message->origin.entry != PH_ENTRY_SENDMAIL ? message->user
+                                                                                  : message->sender;
+}
+
 bool ph_notice_send(struct ph_attempt *attempt, const struct ph_dsn_entry *entries, size_t count)
 {
     const struct ph_runner_options *options = &attempt->runner->options;
@@ -174,6 +182,8 @@ bool ph_notice_send(struct ph_attempt *attempt, const struct ph_dsn_entry *entri
         .original = ph_buf_view(&original),
         .entries = entries,
         .entry_count = count,
+        .wording = ph_wording_for(options->deliveries, ph_bytes_str(reader_of(attempt->message)),
+                                  ph_term_domain(ph_bytes_str(ph_queue_owner(attempt->message)))),
         .is_confidential = is_confidential(options, attempt->message),
     };
     bool is_done = !awaits_original(&dsn, result);

@@ -19,8 +19,8 @@
 #include "base/map.h"
 #include "base/spool.h"
 #include "base/thread.h"
+#include "delivery/notice/dsn.h"
 #include "outbound/runner.h"
-#include "outbound/runner/dsn.h"
 #include "outbound/runner/list.h"
 
 /* Wakes the scheduler thread. It has its own lock, because the queue rings it while holding the queue's lock. */

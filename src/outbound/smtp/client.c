@@ -5,9 +5,11 @@
  * The client is not the connection's session memory, because it outlives a connection whose TLS handshake failed, or on which
  * a later MAIL was refused.
  */
+#include <openssl/ssl.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "outbound/route/tls_files.h"
 #include "outbound/smtp/client-private.h"
 
 static int connect_to_host(struct ph_smtp_client *client, struct ph_error *err);
@@ -163,6 +165,12 @@ static SSL *new_tls(struct ph_conn *conn, struct ph_error *err)
     return ph_smtp_clients_new_tls(client->clients, client->host, client->tls_level, err);
 }
 
+static int check_tls(struct ph_conn *conn, const struct ph_log *log, const SSL *ssl, struct ph_error *err)
+{
+    const struct ph_route_tls *tls = ((const struct ph_smtp_client *)ph_conn_context(conn))->host->tls;
+    return tls == NULL ? PH_OK : ph_ocsp_check(tls->ocsp, log, SSL_get0_verified_chain(ssl), err);
+}
+
 static void on_tls_started(struct ph_conn *conn)
 {
     ph_smtp_hello_secured(ph_conn_context(conn));
@@ -278,6 +286,7 @@ static int connect_to_host(struct ph_smtp_client *client, struct ph_error *err)
         .handshake_ms = clients->timeouts.command_ms,
         .is_implicit_tls = client->host->is_implicit_tls,
         .new_tls = new_tls,
+        .check_tls = check_tls,
         .service = &service,
         .context = client,
     };

@@ -4,8 +4,9 @@
  * sender. Otherwise any local user could send mail past the sending limits, by naming its target as the sender.
  */
 #include "delivery/filter/milters.h"
+#include "delivery/language/choice.h"
+#include "delivery/notice/dsn.h"
 #include "delivery/outgoing/sending.h"
-#include "outbound/runner/dsn.h"
 #include "smtp/pickup/pickup-private.h"
 #include "smtp/reply.h"
 
@@ -149,7 +150,9 @@ int ph_pickup_return(struct ph_pickup_attempt *attempt, struct ph_error *err)
                              .hostname = options->context->hostname,
                              .now_us = ph_real_us(options->clock),
                              .message = &message,
-                             .original = ph_buf_view(&original.text)};
+                             .original = ph_buf_view(&original.text),
+                             .wording = ph_wording_for(options->context->deliveries,
+                                                       ph_bytes_str(message.sender), PH_BYTES(""))};
         add_entries(attempt, &message, &dsn);
         result = send_to_first(attempt, &dsn, err);
     }

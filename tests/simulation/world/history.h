@@ -115,6 +115,8 @@ struct sim_event {
     PH_ARRAY(struct sim_item) items;
     const char *sender;  /* of the envelope */
     unsigned replies_to; /* the message that an automatic reply answers */
+    unsigned confirms;   /* the message that a success report is about */
+    bool wants_report;
 };
 
 struct sim_effect {

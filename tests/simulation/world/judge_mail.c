@@ -356,6 +356,29 @@ static void judge_fate(const struct sim_event *origin, struct sim_recipients to,
     }
 }
 
+/* A message that is passed on gets its report from the relay's side, and a suspended user sends none.
+ * A report expires like any notice while its destination is paused. */
+static void judge_report(const struct sim_event *origin, struct sim_recipients to)
+{
+    bool is_owed = origin->outcome == SIM_DONE && to.is_certain && sim_is_one(to.possible) &&
+                   to.forwarders == 0 && sim_values(SIM_SUSPENDED, "", to.possible, origin) == SIM_OFF;
+    const struct sim_event *event;
+    for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
+        if (event->confirms == origin->message && origin->outcome == SIM_REFUSED) {
+            sim_violation("refusal-had-effect", 0, "`%s` was refused, but is reported as delivered",
+                          origin->text);
+        }
+        is_owed &= event->confirms != origin->message && !sim_starts(event->text, "destination pause") &&
+                   !(event->kind == SIM_QUEUE_DELETION && event->outcome != SIM_REFUSED &&
+                     event->in_force > origin->start);
+    }
+    if (is_owed) {
+        sim_violation("report-not-sent", to.possible,
+                      "`%s` on %c was accepted, and its success report never came", origin->text,
+                      'a' + origin->server);
+    }
+}
+
 /* Only a submission keeps its sender. A forward gets an SRS address, and a notice none. */
 static void judge_sender(const struct sim_event *arrival)
 {
@@ -416,6 +439,9 @@ void sim_judge_mail(int64_t audit_start)
     for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
         if (event->kind == SIM_DELIVERY) {
             judge_delivery(event, sim_recipients_of(event));
+        }
+        if (event->wants_report) {
+            judge_report(event, sim_recipients_of(event));
         }
         if (event->kind == SIM_DELIVERY || event->kind == SIM_APPEND ||
             event->kind == SIM_SUBMISSION_TO_OUTSIDE) {

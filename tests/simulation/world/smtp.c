@@ -7,6 +7,7 @@
 #include "simulation/world/clients.h"
 
 enum { FORGED_EVERY = 5 }; /* these messages of strangers claim a local sender */
+enum { REPORT_EVERY = 3 }; /* of the others, these ask for a success report */
 
 /* ---- Senders ---- */
 
@@ -38,7 +39,8 @@ static void send_message(struct sim_link *link, const char *reply, struct sim_ev
 {
     event->sender = from;
     reply = sim_starts(reply, "2") ? ask(link, sim_printf("MAIL FROM:<%s>", from)) : reply;
-    reply = sim_starts(reply, "2") ? ask(link, sim_printf("RCPT TO:<%s>", to)) : reply;
+    const char *notify = event->wants_report ? " NOTIFY=SUCCESS,FAILURE" : "";
+    reply = sim_starts(reply, "2") ? ask(link, sim_printf("RCPT TO:<%s>%s", to, notify)) : reply;
     reply = sim_starts(reply, "2") ? ask(link, "DATA") : reply;
     if (sim_starts(reply, "354")) {
         reply =
@@ -60,6 +62,7 @@ const struct sim_event *sim_deliver(unsigned server, const char *name, bool is_s
     struct sim_event *event = sim_begin((struct sim_event){SIM_DELIVERY, text, .server = server, .name = name,
                                                            .message = message, .is_spam = is_spam});
     struct sim_link link;
+    event->wants_report = !is_spam && message % FORGED_EVERY != 0 && message % REPORT_EVERY == 0;
     send_message(&link, greet(&link, server, SIM_SMTP), event,
                  is_spam                       ? "offers@spam.example"
                  : message % FORGED_EVERY == 0 ? "boss@" SIM_DOMAIN
@@ -137,10 +140,12 @@ static const char *take_message(const char *text, const char *sender, const char
     }
     const char *what = sim_printf("the relay gets %sm%u for %s", item.is_notice ? "a notice about " : "",
                                   item.message, recipient);
-    (void)sim_end(
-        sim_begin((struct sim_event){SIM_ARRIVAL, what, .message = item.message, .is_notice = item.is_notice,
-                                     .sender = sender, .replies_to = find_answered(text)}),
-        SIM_DONE, "");
+    const bool is_success = strstr(text, "\nStatus: 2.") != NULL;
+    (void)sim_end(sim_begin((struct sim_event){SIM_ARRIVAL, what, .message = is_success ? 0 : item.message,
+                                               .is_notice = item.is_notice, .sender = sender,
+                                               .replies_to = find_answered(text),
+                                               .confirms = is_success ? item.message : 0}),
+                  SIM_DONE, "");
     if (item.is_damaged) {
         sim_violation("mail-damaged", 0, "%s, which is not what was sent", what);
     }

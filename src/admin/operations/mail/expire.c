@@ -70,7 +70,11 @@ static int read_arguments(struct ph_operation *op, struct ph_expire_options *opt
     result = result == PH_OK
                  ? ph_op_number_or(op, "rate", ROWS_PER_SECOND, RATE_MAX, &options->rows_per_second)
                  : result;
-    if (result == PH_OK && days == 0) {
+    options->follows_expires = ph_op_flag(op, "by-expires");
+    if (result == PH_OK && options->follows_expires &&
+        json_object_get(op->request->arguments, "age") != NULL) {
+        result = ph_fail(op->err, PH_EINVALID, "expected either --age or --by-expires, not both");
+    } else if (result == PH_OK && days == 0 && !options->follows_expires) {
         result = ph_fail(op->err, PH_EINVALID, "--age: expected the minimum age of messages in days");
     }
     options->age_ms = days * DAY_MS;

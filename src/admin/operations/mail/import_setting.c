@@ -83,7 +83,7 @@ static int import_rule(struct ph_operation *op)
         return ph_bytes_eq(stored, rule.value) ? PH_OK : note_conflict(op, "it has another value now");
     }
     struct ph_expire_counts counts;
-    if (kind == PH_RULE_RETENTION && ph_retention_days(&rule) > 0 &&
+    if (kind == PH_RULE_RETENTION && ph_retention_deletes(&rule) &&
         ph_op_retention_estimate(op, &rule, &counts) != PH_OK) {
         json_object_set_new(op->result, "notice",
                             json_string("The mail that this rule deletes could not be counted."));

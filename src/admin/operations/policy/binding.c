@@ -50,12 +50,20 @@ static const struct ph_rule *find_weakened(const struct ph_rule_job *job, enum p
     return found;
 }
 
+/* An administrator only presets a language. */
+static bool binds(const struct ph_rule_type *type, const struct ph_rule *rule, enum ph_rule_author caller)
+{
+    return ph_author_binds(rule->author, caller) &&
+           !(type->kind == PH_RULE_SETTING &&
+             ph_bytes_eq(rule->key, ph_bytes_str(ph_settings[PH_SETTING_LANGUAGE].name)));
+}
+
 int ph_rule_claim(const struct ph_rule_job *job, const struct ph_rule_type *type, struct ph_rule *rule,
                   enum ph_rule_author caller)
 {
     const struct ph_rule stored =
         ph_rule_find(job->admin->accounts, type->kind, rule->subject, rule->key, job->arena);
-    if (stored.value.len > 0 && ph_author_binds(stored.author, caller)) {
+    if (stored.value.len > 0 && binds(type, &stored, caller)) {
         rule->author = stored.author;
         return ph_bytes_eq(stored.value, rule->value) ? PH_OK : refuse(job, type, &stored);
     }
@@ -67,7 +75,7 @@ int ph_rule_claim(const struct ph_rule_job *job, const struct ph_rule_type *type
 int ph_rule_check_removal(const struct ph_rule_job *job, const struct ph_rule_type *type,
                           const struct ph_rule *rule, enum ph_rule_author caller)
 {
-    return ph_author_binds(rule->author, caller) && !type->is_revocable ? refuse(job, type, rule) : PH_OK;
+    return binds(type, rule, caller) && !type->is_revocable ? refuse(job, type, rule) : PH_OK;
 }
 
 /* Refuses if the site restricts OWNER by a rule that SUCCESSOR lacks. SUCCESSOR may be empty. */

@@ -77,7 +77,7 @@ static int change_rule(struct ph_operation *op, bool is_removal)
             result = PH_OK;
         } else if (!is_removal && counts.mailboxes == 0 && !counts.is_partial) {
             ph_op_warn(op, "this rule applies to no mailbox at present");
-        } else if (ph_retention_days(rule) > 0 && op->admin->vault_days == 0) {
+        } else if (ph_retention_deletes(rule) && op->admin->vault_days == 0) {
             ph_op_warn(op, vault_warning(op, rule));
         }
         if (result == PH_OK && !ph_op_flag(op, "dry-run")) {
@@ -131,10 +131,10 @@ int ph_op_rename_with_warning(struct ph_operation *op, struct ph_bytes from, str
     if (ph_rules_exist(accounts, PH_RULE_RETENTION)) {
         (void)!ph_expire_folders_read(op->admin->mailboxes, from, &op->arena, &folders, &ignored);
     }
-    unsigned *before = ph_arena_alloc(&op->arena, (folders.list.count + 1) * sizeof *before);
+    const struct ph_rule **before = (const struct ph_rule **)ph_arena_alloc(
+        &op->arena, (folders.list.count + 1) * sizeof(const struct ph_rule *));
     for (size_t i = 0; i < folders.list.count; i++) {
-        before[i] = ph_retention_days(
-            ph_retention_find(accounts, from, &folders.list.items[i].level, NULL, &op->arena));
+        before[i] = ph_retention_find(accounts, from, &folders.list.items[i].level, NULL, &op->arena);
     }
     const int result = ph_user_rename(op->admin, from, to, keeps_old_address, op->err);
     const struct ph_rule *shortest = NULL;
@@ -142,7 +142,7 @@ int ph_op_rename_with_warning(struct ph_operation *op, struct ph_bytes from, str
         const struct ph_rule *rule =
             ph_retention_find(accounts, to, &folders.list.items[i].level, NULL, &op->arena);
         const unsigned days = ph_retention_days(rule);
-        if (days > 0 && (before[i] == 0 || days < before[i]) &&
+        if (ph_retention_weakens(before[i], rule) &&
             (shortest == NULL || days < ph_retention_days(shortest))) {
             shortest = rule;
         }

@@ -246,6 +246,9 @@ static void plan_rule(struct rules *rules, const json_t *node)
 static unsigned long days_of(const struct ph_provision_rule *rule)
 {
     const unsigned long days = strtoul(rule->names[PH_RULE_VALUE], NULL, 10);
+    if (strstr(rule->names[PH_RULE_VALUE], PH_RETENTION_EXPIRES) != NULL) {
+        return 0; /* it can delete a message of any age */
+    }
     return days == 0 ? PH_RETENTION_DAYS_MAX + 1UL : days;
 }
 

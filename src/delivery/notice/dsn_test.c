@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "outbound/runner/dsn.h"
+#include "delivery/notice/dsn.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,10 +3,13 @@
  * A DSN has three parts: an explanation, the report for programs, and the original message or its header. Every text
  * that comes from a peer passes through put_text or put_wrapped, so it cannot start a line, a field or a part.
  */
-#include "outbound/runner/dsn.h"
+#include "delivery/notice/dsn.h"
 
+#include "base/rfc3339.h"
 #include "base/text/idna.h"
 #include "base/utf8.h"
+#include "delivery/header_text.h"
+#include "delivery/notice/notice.h"
 #include "delivery/notice/original.h"
 #include "mime/date.h"
 
@@ -18,22 +21,48 @@ static const struct {
     const char *explanation;
     const char *status; /* if the result has none */
 } actions[] = {
-    [PH_DSN_FAILED] = {"failed", "Undelivered mail returned to sender",
-                       "Your message could not be delivered to the following recipients.\r\n"
-                       "The error is permanent, so there will be no further attempt.",
+    [PH_DSN_FAILED] = {"failed", PH_TEXT("Undelivered mail returned to sender"),
+                       PH_TEXT("Your message could not be delivered to the following recipients.\n"
+                               "The error is permanent, so there will be no further attempt."),
                        "5.0.0"},
-    [PH_DSN_EXPIRED] = {"failed", "Undelivered mail returned to sender",
-                        "Your message could not be delivered to the following recipients in the time\r\n"
-                        "allowed. There will be no further attempt. The last error is shown.",
+    [PH_DSN_EXPIRED] = {"failed", PH_TEXT("Undelivered mail returned to sender"),
+                        PH_TEXT(
+                            "Your message could not be delivered to the following recipients in the time\n"
+                            "allowed. There will be no further attempt. The last error is shown."),
                         "4.4.7"},
-    [PH_DSN_DELAYED] = {"delayed", "Delayed mail (still being retried)",
-                        "Your message has not yet been delivered to the following recipients.\r\n"
-                        "You do not need to send it again. The server will keep trying until",
+    [PH_DSN_DELAYED] = {"delayed", PH_TEXT("Delayed mail (still being retried)"),
+                        PH_TEXT(
+                            "Your message has not yet been delivered to the following recipients.\n"
+                            "You do not need to send it again. The server will keep trying until\n{{date}}."),
                         "4.0.0"},
-    [PH_DSN_RELAYED] = {"relayed", "Successful mail delivery report",
-                        "Your message was accepted by the mail server of the following recipients.\r\n"
-                        "That server does not send delivery reports, so this is the last one.",
+    [PH_DSN_RELAYED] = {"relayed", PH_TEXT("Successful mail delivery report"),
+                        PH_TEXT("Your message was accepted by the mail server of the following recipients.\n"
+                                "That server does not send delivery reports, so this is the last one."),
                         "2.0.0"},
+    [PH_DSN_DELIVERED] = {"delivered", PH_TEXT("Successful delivery report"),
+                          PH_TEXT("Your message was delivered to the following recipients.\n"
+                                  "This does not mean that it has been read."),
+                          "2.0.0"},
+    [PH_DSN_EXPANDED] = {"expanded", PH_TEXT("Successful delivery report"),
+                         PH_TEXT("Your message was accepted for the following recipients, and passed on to\n"
+                                 "further addresses. This does not mean that it has been read."),
+                         "2.0.0"},
+};
+
+/* What a status means (RFC 3463), after its class. A remote reply is usually English. The first match counts. */
+static const struct {
+    const char *detail; /* with a final dot, it is a prefix */
+    const char *text;
+} meanings[] = {
+    {"1.1", PH_TEXT("The address does not exist.")},
+    {"1.2", PH_TEXT("The domain does not exist, or takes no mail.")},
+    {"1.10", PH_TEXT("The domain does not exist, or takes no mail.")},
+    {"2.2", PH_TEXT("The recipient's mailbox is full.")},
+    {"2.3", PH_TEXT("The message is too large.")},
+    {"3.4", PH_TEXT("The message is too large.")},
+    {"4.1", PH_TEXT("The recipient's mail server cannot be reached.")},
+    {"4.2", PH_TEXT("The recipient's mail server cannot be reached.")},
+    {"7.", PH_TEXT("A security rule or a filter has stopped the message.")},
 };
 
 struct writer {
@@ -60,7 +89,7 @@ bool ph_dsn_is_requested(unsigned notify, enum ph_dsn_action action)
 
 enum ph_dsn_action ph_dsn_most_serious(const struct ph_dsn *dsn)
 {
-    enum ph_dsn_action action = PH_DSN_RELAYED;
+    enum ph_dsn_action action = PH_DSN_EXPANDED;
     for (size_t i = 0; i < dsn->entry_count; i++) {
         action = dsn->entries[i].action < action ? dsn->entries[i].action : action;
     }
@@ -200,6 +229,11 @@ static void put_references(const struct writer *writer)
     ph_arena_init(&arena, 0);
     struct ph_original original;
     ph_original_read(header_of(writer->returned, true), &arena, &original);
+    if (original.message_id.len == 0 && writer->dsn->message->origin.message_id != NULL) {
+        const char *field =
+            ph_arena_printf(&arena, "Message-ID: %s\r\n", writer->dsn->message->origin.message_id);
+        ph_original_read(ph_bytes_str(field), &arena, &original);
+    }
     static const char *const names[] = {"In-Reply-To: ", "References: "};
     for (size_t i = 0; original.message_id.len > 0 && i < 2; i++) {
         ph_buf_str(writer->out, names[i]);
@@ -214,10 +248,14 @@ static void put_header(const struct writer *writer)
     const struct ph_dsn *dsn = writer->dsn;
     struct ph_buf *out = writer->out;
     put_date(writer, "Date: ", dsn->now_us);
-    ph_buf_printf(out, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <", dsn->hostname);
+    ph_notice_put_daemon(out, &dsn->wording, dsn->from_domain != NULL ? dsn->from_domain : dsn->hostname);
+    ph_buf_str(out, "To: <");
     put_text(writer, written(writer, dsn->message->sender));
-    ph_buf_printf(out, ">\r\nSubject: %s\r\nMessage-ID: <%s@%s>\r\n",
-                  actions[ph_dsn_most_serious(dsn)].subject, writer->id, dsn->hostname);
+    const char *subject =
+        ph_say(&dsn->wording, writer->arena, actions[ph_dsn_most_serious(dsn)].subject, NULL);
+    ph_buf_str(out, ">\r\nSubject: ");
+    ph_header_put_text(out, ph_bytes_str(subject), sizeof "Subject: " - 1);
+    ph_buf_printf(out, "\r\nMessage-ID: <%s@%s>\r\n", writer->id, dsn->hostname);
     put_references(writer);
     ph_buf_printf(out,
                   "Auto-Submitted: auto-replied\r\nMIME-Version: 1.0\r\n"
@@ -243,26 +281,71 @@ static struct ph_queue_result shown_result(const struct ph_dsn *dsn, const struc
     struct ph_queue_result result = *entry->result;
     if (dsn->is_confidential) {
         result.remote_host = "";
-        result.reply = "The recipient forwards mail to a private address.";
+        result.reply = PH_TEXT("The recipient forwards mail to a private address.");
         result.is_remote_reply = false;
     }
     return result;
 }
 
+/* Appends the translation of ENGLISH after INDENT, as whole lines. NAME may be NULL. */
+static void put_said(const struct writer *writer, const char *indent, const char *english, const char *name,
+                     const char *value)
+{
+    ph_buf_printf(writer->out, "%s%s\r\n", indent,
+                  ph_say(&writer->dsn->wording, writer->arena, english, name, value, NULL));
+}
+
+static const char *meaning_of(const char *status)
+{
+    const char *detail = status[0] == '4' || status[0] == '5' ? status + strspn(status + 1, ".") + 1 : "";
+    for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
+        const size_t len = strlen(meanings[i].detail);
+        if (strncmp(detail, meanings[i].detail, meanings[i].detail[len - 1] == '.' ? len : len + 1) == 0) {
+            return meanings[i].text;
+        }
+    }
+    return NULL;
+}
+
 static void explain_entry(const struct writer *writer, const struct ph_dsn_entry *entry)
 {
-    const struct ph_queue_result shown = shown_result(writer->dsn, entry);
-    const struct ph_queue_result *result = &shown;
-    put_field(writer, "\r\n  ", written(writer, shown_address(writer->dsn, entry)));
-    if (result->is_remote_reply && result->remote_host[0] != '\0') {
-        ph_buf_str(writer->out, "    The server ");
-        put_text(writer, result->remote_host);
-        ph_buf_str(writer->out, " replied:\r\n");
+    const struct ph_dsn *dsn = writer->dsn;
+    const struct ph_queue_result result = shown_result(dsn, entry);
+    const char *meaning = meaning_of(result.status);
+    put_field(writer, "\r\n  ", written(writer, shown_address(dsn, entry)));
+    if (dsn->is_confidential) {
+        put_said(writer, "    ", result.reply, NULL, NULL);
+        return;
     }
-    if (result->reply[0] != '\0') {
+    if (meaning != NULL) {
+        put_said(writer, "    ", meaning, NULL, NULL);
+    }
+    if (result.is_remote_reply && result.remote_host[0] != '\0') {
+        struct ph_buf host = PH_BUF(TEXT_BYTES_MAX + 1);
+        put_text(&(struct writer){.out = &host, .is_utf8 = writer->is_utf8}, result.remote_host);
+        put_said(writer, "    ", PH_TEXT("The server {{host}} replied:"), "host", ph_buf_cstr(&host));
+        ph_buf_fini(&host);
+    }
+    if (result.reply[0] != '\0') {
         ph_buf_str(writer->out, "   ");
-        put_wrapped(writer, result->reply, 3);
+        put_wrapped(writer, result.reply, 3);
     }
+}
+
+/* The usual form has English names of days and months. */
+static const char *said_date(const struct writer *writer, uint64_t unix_us)
+{
+    const char *tag = writer->dsn->wording.tag;
+    if (tag != NULL && strcmp(tag, "en") != 0) {
+        char digits[PH_RFC3339_BYTES];
+        ph_rfc3339_format((int64_t)(unix_us / 1000), 0, digits);
+        return ph_arena_printf(writer->arena, "%.10s %.5s UTC", digits, strchr(digits, 'T') + 1);
+    }
+    struct ph_buf text = PH_BUF(LINE_COLUMNS);
+    ph_date_put(&text, unix_us);
+    const char *date = ph_arena_strdup(writer->arena, ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return date;
 }
 
 static void explain_action(const struct writer *writer, enum ph_dsn_action action)
@@ -275,27 +358,47 @@ static void explain_action(const struct writer *writer, enum ph_dsn_action actio
         }
         if (!has_begun) {
             has_begun = true;
-            ph_buf_printf(writer->out, "\r\n%s\r\n", actions[action].explanation);
-            if (action == PH_DSN_DELAYED) {
-                ph_date_put(writer->out, dsn->expiry_us);
-                ph_buf_str(writer->out, ".\r\n");
-            }
+            put_said(writer, "\r\n", actions[action].explanation, "date", said_date(writer, dsn->expiry_us));
         }
         explain_entry(writer, &dsn->entries[i]);
     }
 }
 
-static void put_explanation(const struct writer *writer)
+static void explain(const struct writer *writer)
 {
-    begin_part(writer, "text/plain; charset=utf-8");
-    ph_buf_printf(writer->out, "This is the mail server %s.\r\n", writer->dsn->hostname);
-    for (unsigned action = PH_DSN_FAILED; action <= PH_DSN_RELAYED; action++) {
+    const struct ph_dsn *dsn = writer->dsn;
+    const char *help = ph_say_help_desk(&dsn->wording, writer->arena);
+    const char *greeting = dsn->wording.site_name == NULL
+                               ? PH_TEXT("This is the mail server {{host}}.")
+                               : PH_TEXT("This is the mail server {{host}} of {{name}}.");
+    ph_buf_printf(writer->out, "%s\r\n",
+                  ph_say(&dsn->wording, writer->arena, greeting, "host", dsn->hostname, "name",
+                         dsn->wording.site_name, NULL));
+    for (unsigned action = PH_DSN_FAILED; action <= PH_DSN_EXPANDED; action++) {
         explain_action(writer, action);
     }
     if (writer->returned.len > 0) {
-        ph_buf_printf(writer->out, "\r\n%s message is attached.\r\n",
-                      writer->is_whole ? "Your" : "The header of your");
+        put_said(writer, "\r\n",
+                 writer->is_whole ? PH_TEXT("Your message is attached.")
+                                  : PH_TEXT("The header of your message is attached."),
+                 NULL, NULL);
     }
+    if (help != NULL) {
+        ph_buf_printf(writer->out, "\r\n%s\r\n", help);
+    }
+}
+
+/* A translation must not make the report need 8BITMIME. */
+static void put_explanation(const struct writer *writer)
+{
+    struct ph_buf text = PH_BUF(writer->out->max);
+    struct writer inner = *writer;
+    inner.out = &text;
+    explain(&inner);
+    ph_buf_printf(writer->out, "\r\n--%s\r\n", writer->id);
+    ph_notice_put_text(writer->out, ph_buf_view(&text));
+    writer->out->has_overflowed = writer->out->has_overflowed || text.has_overflowed;
+    ph_buf_fini(&text);
 }
 
 /* The fields are in the order of RFC 3464 section 2.3. */
