@@ -2,7 +2,8 @@
 # The simulator (docs/internals/simulation.md). It links the shipped libraries unchanged, with its own kernel and Cassandra driver.
 
 simulation_include = include_directories('..')
-simulation_link_args = []
+# The optimized Cassandra driver is one object, which the linker takes for its compiler built-ins. The simulated driver comes first.
+simulation_link_args = ['-Wl,--allow-multiple-definition']
 foreach line : fs.read('kernel/wrapped.txt').strip().split('\n')
   simulation_link_args += line.startswith('#') ? [] : '-Wl,--wrap=' + line
 endforeach

@@ -7,6 +7,8 @@
  *     A primary row is removed only if its listing has a tombstone.
  *     Listing rows are removed only if no datacenter has their primary row.
  */
+#include <stdlib.h>
+
 #include "base/array.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/cluster/backend.h"
@@ -178,6 +180,41 @@ static int list_rows(struct settling *s, struct ph_error *err)
         if (state->exists && state->row.has_uid && state->row.written_us != 0 &&
             (is_unlisted[i] || !is_in_maildrop[i])) {
             result = list_row(s, state, is_in_maildrop[i], err);
+        }
+    }
+    return result;
+}
+
+/* Rows that were added further apart are two copies that a user made with James. */
+static bool has_lower_twin(const struct settling *s, const struct ph_message_row *row)
+{
+    for (size_t i = 0; i < s->rows.count; i++) {
+        const struct ph_message_row *other = &s->rows.items[i].row;
+        if (s->rows.items[i].exists && other->uid < row->uid &&
+            ph_uuid_eq(&other->message_id, &row->message_id) &&
+            llabs(other->save_date_ms - row->save_date_ms) <= PH_UNFINISHED_LATE_WRITE_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* In profile lwt, two servers can copy one message into a mailbox at once. If both fail, neither has removed the higher UID.
+ * Its listing goes first, so that list_row removes the primary row after an interruption. */
+static int remove_twins(struct settling *s, struct ph_error *err)
+{
+    const struct ph_mailbox_caps *caps = &s->mailboxes->caps;
+    int result = PH_OK;
+    if (!caps->has_conditional_copies || caps->has_james_names) {
+        return PH_OK;
+    }
+    for (size_t i = 0; result == PH_OK && i < s->rows.count; i++) {
+        struct ph_message_state *state = &s->rows.items[i];
+        if (state->exists && has_lower_twin(s, &state->row)) {
+            const struct ph_news_item item = {.id = state->row.message_id, .uid = state->row.uid};
+            result = ph_mend_unlist(s->mailboxes, &s->write->mailbox, &item, 1, err);
+            result = result == PH_OK ? remove_row(s, &state->row, true, err) : result;
+            state->exists = false;
         }
     }
     return result;
@@ -415,6 +452,7 @@ int ph_cluster_settle_write(struct ph_mailboxes *mailboxes, struct ph_unfinished
                  : result;
     result = result == PH_OK ? complete_expunges(&s, err) : result;
     result = result == PH_OK ? list_rows(&s, err) : result;
+    result = result == PH_OK ? remove_twins(&s, err) : result;
     result = result == PH_OK ? list_flags(&s, may_wait, err) : result;
     result = result == PH_OK ? find_stale(&s, err) : result;
     /* In profile lwt, every read has waited for the other datacenters already. */
