@@ -26,6 +26,8 @@ struct ph_auth {
     struct ph_auth_beside beside; /* without functions: none */
     struct ph_auth_options options;
     struct ph_credential_cache *credentials;
+    /* Passwords, each bound to the stored hash that it matched. Entries do not expire. May be NULL. */
+    struct ph_credential_cache *matches;
     struct ph_throttle *throttle;
     struct ph_delays *delays;
     struct ph_jobs *jobs;

@@ -61,6 +61,10 @@ int ph_auth_new(const struct ph_auth_options *options, struct ph_auth **out_auth
     auth->options = *options;
     auth->credentials = ph_credential_cache_new(options->clock, options->rand, options->cache_entries_max,
                                                 options->cache_seconds);
+    if (options->caches_until_changed && options->cache_seconds > 0) {
+        auth->matches =
+            ph_credential_cache_new(options->clock, options->rand, options->cache_entries_max, UINT32_MAX);
+    }
     const struct ph_throttle_options throttle = {
         .clock = options->clock,
         .rand = options->rand,
@@ -91,6 +95,7 @@ void ph_auth_free(struct ph_auth **auth_ptr)
     ph_delays_free(&auth->delays);
     ph_throttle_free(&auth->throttle);
     ph_credential_cache_free(&auth->credentials);
+    ph_credential_cache_free(&auth->matches);
     pthread_mutex_destroy(&auth->code_lock);
     ph_wipe(auth, sizeof *auth);
     free(auth);
@@ -156,6 +161,9 @@ static void uncache(struct ph_auth *auth, struct ph_bytes user, bool ends_logins
     ph_arena_init(&arena, 0);
     if (ph_user_canonical(auth->options.accounts, user, &arena, &user, NULL) == PH_OK) {
         ph_credential_cache_forget(auth->credentials, user);
+        if (auth->matches != NULL) {
+            ph_credential_cache_forget(auth->matches, user);
+        }
         ph_problem_clear(auth->options.log, PH_PROBLEM_PASSWORD_HASH, ph_arena_strdup(&arena, user));
         atomic_fetch_add(&auth->generations[generation_slot(user)], ends_logins ? 1 : 0);
     }
@@ -268,6 +276,28 @@ static int verify(struct ph_bytes alg, struct ph_bytes hash, struct ph_bytes use
                                                           : result;
 }
 
+/* A match is bound to the stored hash. So a new password ends it even if no change reaches this server, as when James sets it. */
+static int verify_row(struct ph_auth *auth, const struct ph_user_row *row, struct ph_bytes user,
+                      const struct ph_auth_password *password, struct ph_error *err)
+{
+    if (auth->matches == NULL) {
+        return verify(row->alg, row->password, user, password, err);
+    }
+    const uint64_t mark = ph_credential_cache_mark(auth->matches);
+    struct ph_credential match;
+    ph_credential_hash(auth->matches, user, password->sent, &match);
+    ph_credential_bind(&match, row->alg);
+    ph_credential_bind(&match, row->password);
+    const int result = ph_credential_cache_has(auth->matches, &match)
+                           ? PH_OK
+                           : verify(row->alg, row->password, user, password, err);
+    if (result == PH_OK) {
+        ph_credential_cache_put(auth->matches, mark, &match);
+    }
+    ph_wipe(&match, sizeof match);
+    return result;
+}
+
 /* The time that a verification takes. */
 static void verify_nobody(struct ph_auth *auth, const struct ph_auth_password *password)
 {
@@ -307,7 +337,7 @@ int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes u
     uint64_t seen_us = ph_real_us(auth->options.clock);
     int result = read_row(auth, user, &arena, &row, err);
     if (result == PH_OK) {
-        result = verify(row.alg, row.password, user, password, err);
+        result = verify_row(auth, &row, user, password, err);
         if (result == PH_OK && password->prepared.len > 0) {
             renew(auth, protocol, &row, seen_us, password->prepared);
         }

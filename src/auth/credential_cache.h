@@ -30,7 +30,7 @@ void ph_credential_cache_free(struct ph_credential_cache **cache);
 /* USER canonical, PASSWORD prepared. */
 void ph_credential_hash(const struct ph_credential_cache *cache, struct ph_bytes user,
                         struct ph_bytes password, struct ph_credential *out_credential);
-/* Ties CREDENTIAL to the ID of a directory entry, if any, so that it is not valid for a later entry with the same address. */
+/* Ties CREDENTIAL to ID, unless that is empty: to a directory entry or a stored hash, so that it is not valid for a later one. */
 void ph_credential_bind(struct ph_credential *credential, struct ph_bytes id);
 
 bool ph_credential_cache_has(struct ph_credential_cache *cache, const struct ph_credential *credential);

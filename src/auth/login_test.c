@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "auth/auth-private.h"
 #include "auth/password/james_password.h"
 #include "auth/password/user_password.h"
 #include "auth/sasl/scram.h"
@@ -103,6 +104,43 @@ static void a_new_password_ends_the_old_one(void **state)
     assert_int_equal(ph_user_remove(t.accounts, PH_BYTES("alice@example.org"), &t.store.err), PH_OK);
     ph_auth_forget(t.auth, PH_BYTES("alice@example.org"));
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "new"), PH_EDENIED);
+}
+
+static struct ph_credential match_with_stored_hash(const char *password)
+{
+    const struct ph_bytes alice = PH_BYTES("alice@example.org");
+    struct ph_user_row row;
+    struct ph_credential match;
+    assert_int_equal(ph_store_user_get(t.store.db, alice, &t.store.arena, &row, &t.store.err), PH_OK);
+    ph_credential_hash(t.auth->matches, alice, ph_bytes_str(password), &match);
+    ph_credential_bind(&match, row.alg);
+    ph_credential_bind(&match, row.password);
+    return match;
+}
+
+static void a_password_is_hashed_once_until_it_changes(void **state)
+{
+    (void)state;
+    const uint64_t year_us = UINT64_C(365) * 86400 * 1000000;
+    assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_OK);
+    assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "other"), PH_EDENIED);
+    t.time_now.mono_us += year_us;
+    struct ph_credential match = match_with_stored_hash("secret");
+    assert_true(ph_credential_cache_has(t.auth->matches, &match));
+
+    /* Argon2id would refuse this password, so its acceptance shows that no hash was computed. */
+    match = match_with_stored_hash("planted");
+    ph_credential_cache_put(t.auth->matches, ph_credential_cache_mark(t.auth->matches), &match);
+    assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "planted"), PH_OK);
+
+    /* Nothing tells the cache about this change. */
+    assert_int_equal(
+        ph_user_set_password(t.accounts, PH_BYTES("alice@example.org"), PH_BYTES("new"), &t.store.err),
+        PH_OK);
+    t.time_now.mono_us += 300000000;
+    assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "planted"), PH_EDENIED);
+    assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_EDENIED);
+    assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "new"), PH_OK);
 }
 
 /* The news that a user was added can reach a server after the user has opened an event source there. */
@@ -358,6 +396,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_user_is_canonical, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_verified_login_is_remembered, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_new_password_ends_the_old_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_password_is_hashed_once_until_it_changes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(uncaching_a_user_ends_no_login, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_password_that_cannot_be_verified_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_password_of_james_is_renewed_at_login, set_up, tear_down),

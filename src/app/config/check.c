@@ -273,6 +273,7 @@ static const struct {
     {3, "connect_ports", ""},
     {3, "front_process", "true"},
     {3, "client_cbc_suites", "false"},
+    {3, "cache_until_changed", "true"},
     {3, "mail_to", "postmaster"},
     {3, "mail_customers", "true"},
     {3, "quota_percent", "300"},

@@ -302,6 +302,7 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
         .hash_queue_max = config->hash_queue,
         .cache_seconds = config->cache_seconds,
         .cache_entries_max = config->cache_entries,
+        .caches_until_changed = config->cache_until_changed,
         .failures_before_delay = config->failures_before_delay,
         .failure_delay_ms_max = config->failure_delay_ms,
         .failures_max = config->failures,
