@@ -32,6 +32,9 @@ struct ph_db_engine {
     int (*query_each)(struct ph_db *db, const struct ph_db_read *reads, size_t count, struct ph_plan *beside,
                       int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                       void *ctx, struct ph_error *err);
+    /* May be NULL. Between the two calls, this thread's reads may share one transaction. begin_reads reports whether to call end_reads. */
+    bool (*begin_reads)(struct ph_db *db);
+    void (*end_reads)(void);
     /* As ph_db_ask, which sets `sent`, and ph_db_take, which clears it. NULL: nobody waits for this engine. */
     bool (*ask)(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx);
     int (*take)(struct ph_db_asking *asking,

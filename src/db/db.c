@@ -375,6 +375,9 @@ static int query_in_turn(struct ph_db *db, const struct ph_db_read *reads, size_
                          int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                          void *ctx, struct ph_error *err)
 {
+    enum { SHARED_READS_MIN = 8 }; /* fewer do not pay for BEGIN and COMMIT */
+    const bool is_shared =
+        count >= SHARED_READS_MIN && db->engine->begin_reads != NULL && db->engine->begin_reads(db);
     int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         struct ph_rows *rows;
@@ -383,6 +386,9 @@ static int query_in_turn(struct ph_db *db, const struct ph_db_read *reads, size_
             result = each(rows, i, ctx, err);
             ph_rows_end(&rows);
         }
+    }
+    if (is_shared) {
+        db->engine->end_reads();
     }
     return result;
 }

@@ -246,6 +246,12 @@ static void reads_side_by_side_come_back_in_their_order(void **state)
     assert_string_equal(err.text, "enough");
     assert_int_equal(seen.next, 8);
     assert_int_equal(ph_db_query_each(f->store.db, reads, 0, NULL, note_size, &seen, &err), PH_OK);
+
+    /* The interrupted reads have left no transaction open that would hide a later write. */
+    ph_plan_init(&plan, &f->arena);
+    add_row(f, &plan, &mailboxes[0], 5);
+    assert_int_equal(ph_db_apply(f->store.db, &plan, &err), PH_OK);
+    assert_int_equal(sum(f), 5);
 }
 
 static void a_plan_beside_reads_is_done_when_they_are(void **state)

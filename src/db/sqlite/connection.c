@@ -77,6 +77,7 @@ int ph_sqlite_run_kept(struct ph_sqlite_connection *connection, enum ph_sqlite_k
 {
     static const char *const texts[PH_SQLITE_KEPT_COUNT] = {
         [PH_SQLITE_BEGIN] = "BEGIN IMMEDIATE",
+        [PH_SQLITE_BEGIN_READS] = "BEGIN",
         [PH_SQLITE_COMMIT] = "COMMIT",
     };
     sqlite3_stmt **stmt = &connection->kept[kept];

@@ -21,7 +21,7 @@ enum { PH_SQLITE_PARAMS_MAX = 24, PH_SQLITE_BUSY_MS = 5000 };
 #define PH_SQLITE_LIMIT_LOG "PRAGMA journal_size_limit = 134217728"
 
 /* What begins and ends a transaction. */
-enum ph_sqlite_kept { PH_SQLITE_BEGIN, PH_SQLITE_COMMIT, PH_SQLITE_KEPT_COUNT };
+enum ph_sqlite_kept { PH_SQLITE_BEGIN, PH_SQLITE_BEGIN_READS, PH_SQLITE_COMMIT, PH_SQLITE_KEPT_COUNT };
 
 struct ph_sqlite_connection {
     sqlite3 *handle;
@@ -101,6 +101,8 @@ void ph_sqlite_reader_give_back(struct ph_sqlite_connection *connection);
 
 int ph_sqlite_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
                     struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
+bool ph_sqlite_begin_reads(struct ph_db *db);
+void ph_sqlite_end_reads(void);
 int ph_sqlite_next(struct ph_rows *rows, struct ph_error *err) PH_MUST_USE;
 void ph_sqlite_end(struct ph_rows *rows);
 bool ph_sqlite_cell_i64(const struct ph_rows *rows, unsigned column, int64_t *out_value);

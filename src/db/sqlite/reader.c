@@ -20,6 +20,9 @@ struct ph_sqlite_rows {
     struct ph_sqlite_rows *next;
 };
 
+/* The connection whose transaction this thread's reads share. A read that is nested in one of them takes another. */
+static _Thread_local struct ph_sqlite_rows *shared;
+
 void ph_sqlite_readers_init(struct ph_sqlite_readers *readers, const char *path)
 {
     pthread_mutex_init(&readers->lock, NULL);
@@ -64,8 +67,12 @@ static int take(struct ph_sqlite_readers *readers, struct ph_sqlite_rows **out_r
 static void give_back(struct ph_sqlite_rows *rows)
 {
     struct ph_sqlite_readers *readers = rows->readers;
+    if (rows == shared) {
+        return;
+    }
     pthread_mutex_lock(&readers->lock);
-    bool is_kept = readers->idle_count < PH_SQLITE_IDLE_READERS_MAX;
+    bool is_kept = readers->idle_count < PH_SQLITE_IDLE_READERS_MAX &&
+                   sqlite3_get_autocommit(rows->connection.handle) != 0;
     if (is_kept) {
         rows->next = readers->idle;
         readers->idle = rows;
@@ -93,12 +100,35 @@ void ph_sqlite_reader_give_back(struct ph_sqlite_connection *connection)
         (struct ph_sqlite_rows *)(void *)((char *)connection - offsetof(struct ph_sqlite_rows, connection)));
 }
 
+bool ph_sqlite_begin_reads(struct ph_db *db)
+{
+    struct ph_error ignored = {0}; /* the first read reports it */
+    struct ph_sqlite_rows *rows = NULL;
+    if (shared != NULL || take(&((struct ph_sqlite *)db)->readers, &rows, &ignored) != PH_OK) {
+        return false;
+    }
+    (void)!ph_sqlite_run_kept(&rows->connection,
+                              PH_SQLITE_BEGIN_READS); /* without it, each read has its own */
+    shared = rows;
+    return true;
+}
+
+void ph_sqlite_end_reads(void)
+{
+    struct ph_sqlite_rows *rows = shared;
+    shared = NULL;
+    (void)!ph_sqlite_run_kept(
+        &rows->connection, PH_SQLITE_COMMIT); /* give_back closes a connection that stays in a transaction */
+    give_back(rows);
+}
+
 int ph_sqlite_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
                     struct ph_rows **out_rows, struct ph_error *err)
 {
     struct ph_sqlite *engine = (struct ph_sqlite *)db;
-    struct ph_sqlite_rows *rows;
-    int result = take(&engine->readers, &rows, err);
+    struct ph_sqlite_rows *rows = shared;
+    const bool is_shared = rows != NULL && rows->readers == &engine->readers && rows->stmt == NULL;
+    int result = is_shared ? PH_OK : take(&engine->readers, &rows, err);
     if (result != PH_OK) {
         return result;
     }

@@ -26,6 +26,9 @@ struct number {
     uint64_t last;    /* given */
     uint64_t bound;   /* on disk */
     uint64_t settled; /* given, by a plan that is over */
+    /* The unfinished plan that last raised the bound, and to what. Its further numbers up to that need no write. */
+    const struct ph_plan *raiser;
+    uint64_t raised;
 };
 
 struct counters {
@@ -91,24 +94,29 @@ static void add(struct owner *owner, const struct ph_uuid *mailbox, uint64_t uid
 {
     struct counters *counters = ph_zalloc(sizeof *counters);
     counters->mailbox = *mailbox;
-    counters->uid = (struct number){uid, uid, uid};
+    counters->uid = (struct number){.last = uid, .bound = uid, .settled = uid};
     /* 1 is what an empty mailbox says that it has (RFC 7162 knows no 0): the first message has more, or who saw it empty and asks what
      * changed since would not be told. */
     modseq = modseq == 0 ? 1 : modseq;
-    counters->modseq = (struct number){modseq, modseq, modseq};
+    counters->modseq = (struct number){.last = modseq, .bound = modseq, .settled = modseq};
     ph_map_add(&owner->counters, &counters->node, ph_hash_uuid(mailbox));
 }
 
 /* ---- Giving numbers, on the writer's thread ---- */
 
-static uint64_t take(struct number *number, uint64_t *out_raised)
+static uint64_t take(struct number *number, const struct ph_plan *plan, uint64_t *out_raised)
 {
     number->last++;
-    *out_raised = number->last > number->bound ? number->last + STEP - 1 : 0;
+    *out_raised = 0;
+    if (number->last > number->bound && (number->raiser != plan || number->last > number->raised)) {
+        number->raiser = plan;
+        number->raised = *out_raised = number->last + STEP - 1;
+    }
     return number->last;
 }
 
-static uint64_t take_wanted(struct number *number, const struct ph_uid_wish *wish, uint64_t *out_raised)
+static uint64_t take_wanted(struct number *number, const struct ph_plan *plan, const struct ph_uid_wish *wish,
+                            uint64_t *out_raised)
 {
     if (wish->uid > number->last) {
         number->last = wish->uid;
@@ -120,7 +128,7 @@ static uint64_t take_wanted(struct number *number, const struct ph_uid_wish *wis
         *out_raised = 0;
         return wish->uid;
     }
-    return take(number, out_raised);
+    return take(number, plan, out_raised);
 }
 
 static void give(struct ph_plan *plan, struct ph_plan_hook *hook)
@@ -134,9 +142,9 @@ static void give(struct ph_plan *plan, struct ph_plan_hook *hook)
     struct counters *counters = find(owner, &numbering->mailbox);
     assert(counters != NULL);
     if (numbering->wants_uid) {
-        numbering->uid = take_wanted(&counters->uid, &numbering->wish, &numbering->raised_uid);
+        numbering->uid = take_wanted(&counters->uid, plan, &numbering->wish, &numbering->raised_uid);
     }
-    numbering->modseq = take(&counters->modseq, &numbering->raised_modseq);
+    numbering->modseq = take(&counters->modseq, plan, &numbering->raised_modseq);
     numbering->removals = counters->removals;
     pthread_mutex_unlock(&owner->lock);
     for (unsigned i = 0; i < numbering->slot_count; i++) {
@@ -158,14 +166,14 @@ static void confirm(struct number *number, uint64_t raised)
     number->bound = raised > number->bound ? raised : number->bound;
 }
 
-static void settle(struct number *number, uint64_t given)
+static void settle(struct number *number, const struct ph_plan *plan, uint64_t given)
 {
+    number->raiser = number->raiser == plan ? NULL : number->raiser;
     number->settled = given > number->settled ? given : number->settled;
 }
 
 static void given(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
 {
-    (void)plan;
     struct numbering *numbering = (struct numbering *)hook;
     struct owner *owner = numbering->owner;
     if (numbering->modseq == 0) {
@@ -173,8 +181,8 @@ static void given(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     }
     pthread_mutex_lock(&owner->lock);
     struct counters *counters = find(owner, &numbering->mailbox);
-    settle(&counters->uid, numbering->uid);
-    settle(&counters->modseq, numbering->modseq);
+    settle(&counters->uid, plan, numbering->uid);
+    settle(&counters->modseq, plan, numbering->modseq);
     if (result == PH_OK && numbering->removals == counters->removals) {
         confirm(&counters->uid, numbering->raised_uid);
         confirm(&counters->modseq, numbering->raised_modseq);
@@ -293,6 +301,7 @@ static void forget_bounds(struct ph_plan *plan, struct ph_plan_hook *hook)
     if (counters != NULL) {
         counters->uid.bound = 0;
         counters->modseq.bound = 0;
+        counters->uid.raiser = counters->modseq.raiser = NULL;
         counters->removals++;
     }
     pthread_mutex_unlock(&owner->lock);

@@ -137,6 +137,29 @@ static void a_restart_goes_on_above_what_was_given(void **state)
 }
 
 /* The plan that would have raised the bound fails: the next one must raise it. */
+static void a_large_plan_raises_the_bound_once_for_each_step(void **state)
+{
+    enum { MESSAGES = 200 };
+    struct fixture *f = *state;
+    struct ph_error err = {0};
+    struct ph_plan plan;
+    struct ph_number_slots slots;
+    ph_plan_init(&plan, &f->arena);
+    for (int i = 0; i < MESSAGES; i++) {
+        const struct ph_message_row row = {.message_id = ph_uuid_gen_next(&f->store.ids),
+                                           .mailbox_id = f->mailbox};
+        ph_store_imap_uid_add(&plan, &row, &slots);
+        assert_int_equal(f->uids->number(f->uids, &plan, &f->mailbox, NULL, &slots, 1, &err), PH_OK);
+    }
+    assert_int_equal(ph_db_apply(f->store.db, &plan, &err), PH_OK);
+    assert_int_equal(slots.uid->i64, MESSAGES);
+    assert_int_equal(plan.count, MESSAGES + (2 * 4)); /* the UID and the MODSEQ, in steps of 64 */
+    restart(f);
+    uint64_t uid = 0;
+    assert_int_equal(add(f, &uid), PH_OK);
+    assert_true(uid > MESSAGES);
+}
+
 static void a_bound_that_was_not_written_is_not_believed(void **state)
 {
     struct fixture *f = *state;
@@ -281,6 +304,7 @@ int main(void)
         TEST(numbers_start_at_one_and_ascend),
         TEST(numbers_are_given_in_the_order_of_submission),
         TEST(a_restart_goes_on_above_what_was_given),
+        TEST(a_large_plan_raises_the_bound_once_for_each_step),
         TEST(a_bound_that_was_not_written_is_not_believed),
         TEST(a_repeated_plan_keeps_its_numbers),
         TEST(a_deleted_mailbox_leaves_no_counter_and_no_number_comes_back),
