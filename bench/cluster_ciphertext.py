@@ -2,18 +2,15 @@
 """The part of bench/cluster that gives Apache James and Posthouse the same encrypted mail, in turn, on one Cassandra node."""
 
 import argparse
-import contextlib
 import pathlib
 import random
 import re
 
 import measure
-from cluster_james import DATACENTER, Comparison, Figures, Target, start_targets
+from cluster_james import Comparison, Figures, Target, started
 from cluster_run import await_quiet
 
-from support.cassandra import Node, free_ports
-from support.cluster import open_session
-from support.james import CASSANDRA_VERSION
+from support.cassandra import Node
 
 MIX = {10: 50, 100: 35, 1024: 12, 5120: 2, 15360: 1}  # messages in a hundred, by KiB of content
 SINGLE_SIZES = (1024, 15360)
@@ -70,11 +67,5 @@ def compare(comparison: Comparison, targets: list[Target], options: argparse.Nam
 
 
 def run(options: argparse.Namespace, directory: pathlib.Path, binaries: pathlib.Path) -> Figures:
-    with contextlib.ExitStack() as stack:
-        (port,) = free_ports(1)
-        node = Node(directory / "cassandra", heap_mib=options.heap, is_measured=True, patience=5, version=CASSANDRA_VERSION, jmx_port=port)
-        stack.callback(node.kill)
-        node.start()
-        james, _, *others = start_targets(stack, node, directory, binaries)  # each keyspace once
-        session = stack.enter_context(open_session([node.address], node.port, DATACENTER))
-        return compare(Comparison(node, session, binaries, CONNECTIONS), [james, *others], options)
+    with started(options, directory, binaries, CONNECTIONS) as (comparison, (james, _, *others)):  # each keyspace once
+        return compare(comparison, [james, *others], options)

@@ -9,6 +9,7 @@ import json
 import pathlib
 import subprocess
 import sys
+from collections.abc import Iterator
 from typing import Any
 
 import measure
@@ -16,7 +17,7 @@ import servers
 import yaml
 from cluster_run import MESSAGE_BYTES, USERS, await_quiet
 
-from support.cassandra import Node
+from support.cassandra import Node, free_ports
 from support.cluster import open_session
 from support.james import CASSANDRA_VERSION, James
 
@@ -120,22 +121,28 @@ class Comparison:
         return total
 
 
-def compare(node: Node, targets: list[Target], options: argparse.Namespace, binaries: pathlib.Path) -> Figures:
-    with open_session([node.address], node.port, DATACENTER) as session:
-        comparison = Comparison(node, session, binaries, options.james_connections)
+@contextlib.contextmanager
+def started(
+    options: argparse.Namespace, directory: pathlib.Path, binaries: pathlib.Path, connections: int
+) -> Iterator[tuple[Comparison, list[Target]]]:
+    """Runs a Cassandra node and the targets on it."""
+    with contextlib.ExitStack() as stack:
+        (port,) = free_ports(1)
+        node = Node(directory / "cassandra", heap_mib=options.heap, is_measured=True, patience=5, version=CASSANDRA_VERSION, jmx_port=port)
+        stack.callback(node.kill)
+        node.start()
+        targets = start_targets(stack, node, directory, binaries)
+        session = stack.enter_context(open_session([node.address], node.port, DATACENTER))
+        yield Comparison(node, session, binaries, connections), targets
+
+
+def run(options: argparse.Namespace, directory: pathlib.Path, binaries: pathlib.Path) -> Figures:
+    with started(options, directory, binaries, options.james_connections) as (comparison, targets):
         for target in targets:  # James needs the longest warm-up, because its own code is compiled too
             comparison.deliver(target, seconds=max(1, options.warm_up // (1 if target is targets[0] else 6)))
         rounds: dict[str, list[Figures]] = {target.title: [] for target in targets}
         for number in range(options.rounds):
             for target in targets[::-1] if number % 2 else targets:
-                await_quiet(node)
+                await_quiet(comparison.node)
                 rounds[target.title].append(comparison.deliver(target, seconds=options.james))
         return {"rounds": rounds, "accepted": comparison.accepted.total(), "stored": comparison.count_stored(targets)}
-
-
-def run(options: argparse.Namespace, directory: pathlib.Path, binaries: pathlib.Path) -> Figures:
-    with contextlib.ExitStack() as stack:
-        node = Node(directory / "cassandra", heap_mib=options.heap, is_measured=True, patience=5, version=CASSANDRA_VERSION)
-        stack.callback(node.kill)
-        node.start()
-        return compare(node, start_targets(stack, node, directory, binaries), options, binaries)

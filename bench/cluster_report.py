@@ -235,6 +235,21 @@ def ciphertext_table(results: dict) -> str:
     return markdown(head, rows)
 
 
+def cycle_table(results: dict) -> str:
+    """Returns the medians of each step and of the whole cycle. James is the first server."""
+    head = ["step", "James: server + Cassandra CPU ms", "reads, writes", "Posthouse: server + Cassandra CPU ms", "reads, writes", "CPU relative to James"]
+    rows = []
+    for title, works in (("deliver", ["deliver"]), ("fetch", ["fetch"]), ("delete", ["delete"]), ("cycle", ["deliver", "fetch", "delete"])):
+        cells, cpu = [title], []
+        for rounds in results["cycle"]["rounds"].values():
+            sums = {key: [sum(one[work][key] for work in works) for one in rounds] for key in rounds[0]["deliver"]}
+            median = {key: statistics.median(values) for key, values in sums.items()}
+            cells += [f"{median['server_cpu_ms']:.2f} + {median['cassandra_cpu_ms']:.2f}", f"{median['reads']:.1f}, {median['writes']:.1f}"]
+            cpu.append([server + node for server, node in zip(sums["server_cpu_ms"], sums["cassandra_cpu_ms"], strict=True)])
+        rows.append([*cells, report.spread([ours / james for james, ours in zip(*cpu, strict=True)], 2)])
+    return markdown(head, rows)
+
+
 def describe_ciphertext(results: dict) -> str:
     options, figures = results["options"], results["ciphertext"]
     mix = ", ".join(f"{count} of {int(size):,} KiB" for size, count in figures["mix"].items())
@@ -263,7 +278,8 @@ def as_text(results):
     tables += [throttled_table] if "throttled" in results else []
     return "\n\n".join([*(table(results) for table in tables), *alone_tables(results),
                         *([james_table(results)] if "james" in results else []),
-                        *([ciphertext_table(results)] if "ciphertext" in results else [])])  # fmt: skip
+                        *([ciphertext_table(results)] if "ciphertext" in results else []),
+                        *([cycle_table(results)] if "cycle" in results else [])])  # fmt: skip
 
 
 def plot(results, path):
@@ -311,6 +327,8 @@ def record(results: dict, section: str) -> None:
         body += [describe_james(results), james_table(results)]
     elif section == "ciphertext":
         body += [describe_ciphertext(results), ciphertext_table(results)]
+    elif section == "cycle":
+        body += [f"Medians of {results['options']['rounds']} rounds of {results['cycle']['count']:,} messages, per message.", cycle_table(results)]
     elif section == "throttled":
         body.append(throttled_table(results))
     elif section == "deletions":

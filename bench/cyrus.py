@@ -20,7 +20,9 @@ def fetch(directory):
         with tempfile.TemporaryDirectory(prefix="cyrus-", dir=directory.parent) as temporary:
             packages = pathlib.Path(temporary) / "packages"
             packages.mkdir()
-            command = ["apt-get", "-q", "-o", "APT::Sandbox::User=root", "download", *PACKAGES]
+            needs = subprocess.run(["apt-cache", "depends", *PACKAGES], stdout=subprocess.PIPE, text=True, check=True).stdout.split()
+            old_pcre = {"libpcre3"} & set(needs)  # tools/install-packages skips it if its successor is installed
+            command = ["apt-get", "-q", "-o", "APT::Sandbox::User=root", "download", *PACKAGES, *old_pcre]
             subprocess.run(command, cwd=packages, check=True, stdout=subprocess.DEVNULL)
             packages.rename(directory)
     return directory
@@ -40,7 +42,7 @@ class Cyrus(Server):
         super().__init__(directory)
         files = directory / "files"
         self.programs = files / "usr" / "lib" / "cyrus" / "bin"
-        self.environment = {**os.environ, "LD_LIBRARY_PATH": str(files / "usr" / "lib" / "x86_64-linux-gnu")}
+        self.environment = {**os.environ, "LD_LIBRARY_PATH": f"{files}/usr/lib/x86_64-linux-gnu:{files}/lib/x86_64-linux-gnu"}
         self.user = pwd.getpwnam("mail") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
         self.passwords = directory / "sasldb2"
         self.ports = {protocol: free_port() for protocol in ("lmtp", "pop3", "pop3s", "imap", "imaps")}

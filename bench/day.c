@@ -6,6 +6,7 @@
  *
  *     stock COUNT           deliver COUNT messages to each account
  *     connect               log in all IMAP and POP3 clients
+ *     introduce COUNT       log in the first COUNT visitors, so that their visits need no password hash
  *     plan RATE SECONDS     draw a schedule with Poisson arrivals, and sign its incoming mail
  *     run                   run that schedule
  *     verify                check that each accepted message has arrived exactly once
@@ -152,6 +153,15 @@ static void connect_account(struct driver *driver, struct day_worker *worker, un
 {
     struct day_task task = {.account = &driver->day.accounts[index]};
     (index < driver->day.imap_count ? day_connect : day_poll)(worker, &task);
+}
+
+static void introduce_visitor(struct driver *driver, struct day_worker *worker, unsigned index)
+{
+    struct day *day = &driver->day;
+    const unsigned number = day->imap_count + day->pop3_count + index;
+    if (number < day->account_count) {
+        day_introduce(worker, &(struct day_task){.account = &day->accounts[number]});
+    }
 }
 
 static void inspect_account(struct driver *driver, struct day_worker *worker, unsigned index)
@@ -355,6 +365,8 @@ static void obey(struct driver *driver, char *line)
         stock(driver, first);
     } else if (strcmp(line, "connect") == 0) {
         share(driver, connect_account, driver->day.imap_count + driver->day.pop3_count, SETUP_THREADS);
+    } else if (strcmp(line, "introduce") == 0) {
+        share(driver, introduce_visitor, first, SETUP_THREADS);
     } else if (strcmp(line, "plan") == 0) {
         plan(driver, first, second);
     } else if (strcmp(line, "run") == 0) {

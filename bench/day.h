@@ -52,7 +52,7 @@ struct day {
     struct peer_target smtp, submission, imap, pop3, stock;
     const char *stock_greeting; /* EHLO or LHLO */
     int sink_fd;
-    /* The first accounts have IMAP clients, the next ones POP3 clients. The rest log in once at most. */
+    /* The first accounts have IMAP clients, the next ones POP3 clients. The rest only visit. */
     struct day_account *accounts;
     unsigned account_count, imap_count, pop3_count;
     struct day_message *messages;
@@ -82,6 +82,8 @@ struct day_reading {
 
 /* Writes message ID to the worker's buffer and returns its length. IS_FOR_SMTP adds dot-stuffing and the final dot. */
 size_t day_mail_make(struct day_worker *worker, unsigned id, bool is_for_smtp);
+/* Writes the RSA-2048 signature of TEXT in base64: 344 characters and a NUL. */
+void day_sign(EVP_PKEY *key, const char *text, size_t len, char *out_encoded);
 void day_mail_sign(struct day_worker *worker, unsigned id);
 /* Adds a dot-stuffed line without its CRLF to a relaxed body hash. *BLANKS counts the empty lines held back. */
 void day_hash_line(EVP_MD_CTX *hash, const char *line, size_t len, unsigned *blanks);
@@ -97,8 +99,8 @@ void day_note_arrival(struct day *day, const struct day_reading *reading, const 
 typedef void day_operation(struct day_worker *worker, const struct day_task *task);
 
 day_operation day_receive, day_send, day_poll;
-day_operation day_connect, day_visit, day_list, day_read, day_flag, day_search, day_move, day_delete,
-    day_save;
+day_operation day_connect, day_introduce, day_visit, day_list, day_read, day_flag, day_search, day_move,
+    day_delete, day_save;
 /* Reads what has not been listed in INBOX, and all of Lists and Sent. */
 day_operation day_inspect;
 /* Delivers COUNT messages from task->message on, in one session. */

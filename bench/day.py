@@ -20,6 +20,7 @@ from typing import Any
 
 sys.dont_write_bytecode = True
 
+import baseline
 import day_report
 import day_servers
 import measure
@@ -110,11 +111,14 @@ class Day:
         self.ask(f"stock {self.size.stock}")
         measure.progress(f"{self.site.name}: connecting the clients")
         self.ask("connect")
+        if self.site.keeps_passwords:
+            seconds = self.size.warm_up_seconds + self.size.fixed_seconds + self.size.steps * self.size.step_seconds
+            self.ask(f"introduce {seconds}")
         os.sync()
         self.step(self.size.rate, self.size.warm_up_seconds)
         fixed = self.step(self.size.rate, self.size.fixed_seconds)
         fixed |= {"pss_kib": self.site.pss_kib(), "processes": len(self.site.pids())}
-        steps = self.search(fixed)
+        steps = self.search(fixed) if self.site.is_searched else []
         highest = max((step["rate"] for step in (fixed, *steps) if step["is_kept_up"]), default=0)
         return {"fixed": fixed, "steps": steps, "highest": highest, "verified": self.ask("verify")}
 
@@ -132,7 +136,7 @@ def measure_site(site: day_servers.Site, world: day_servers.World, build: pathli
         site.stop()
 
 
-def measure_sites(directory: pathlib.Path, build: pathlib.Path, size: Size, other: str | None) -> Figures:
+def measure_sites(directory: pathlib.Path, build: pathlib.Path, size: Size, options: argparse.Namespace) -> Figures:
     directory.chmod(0o711)  # the peer's processes have users of their own
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     results: Figures = {"machine": {"processors": os.cpu_count(), "load": os.getloadavg()[0]}, "size": dataclasses.asdict(size)}
@@ -141,10 +145,13 @@ def measure_sites(directory: pathlib.Path, build: pathlib.Path, size: Size, othe
         world.start()
         ours = day_servers.Posthouse(directory / "posthouse", build / "posthouse")
         sites: list[day_servers.Site] = [ours]
-        if other == "peers":
+        if options.with_peers:
             sites.append(day_servers.Stack(directory / "stack", ours.password_hash))
-        elif other == "one-process":
+        sites.append(day_servers.Floor(directory / "floor", build / "bench" / "posthouse-floor", world))
+        if options.one_process:
             sites.append(day_servers.OneProcess(directory / "single", build / "posthouse"))
+        if options.baseline:
+            sites.append(day_servers.Baseline(directory / "baseline", options.baseline))
         return results | {"sites": {site.name: measure_site(site, world, build, size) for site in sites}}
     finally:
         world.stop()
@@ -163,12 +170,9 @@ def main() -> None:
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "release", metavar="DIR", help="the build directory")
     parser.add_argument("--data", metavar="DIR", help="where to put the stores")
     parser.add_argument("--quick", action="store_true", help="few accounts and short steps; writes no documentation")
-    others = parser.add_mutually_exclusive_group()
-    parser.set_defaults(other="peers")
-    others.add_argument("--without-peers", dest="other", action="store_const", const=None, help="Posthouse alone; writes no documentation")
-    others.add_argument(
-        "--one-process", dest="other", action="store_const", const="one-process", help="compare with itself without a front process"
-    )
+    parser.add_argument("--without-peers", dest="with_peers", action="store_false", help="no Postfix and Dovecot; writes no documentation")
+    parser.add_argument("--one-process", action="store_true", help="also run Posthouse without a front process")
+    parser.add_argument("--baseline", type=baseline.executable, metavar="BINARY", help="also run this Posthouse binary")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     for field in dataclasses.fields(Size):
         parser.add_argument(f"--{field.name.replace('_', '-')}", type=int, metavar="N", help=f"default {getattr(FULL, field.name)}")
@@ -179,11 +183,11 @@ def main() -> None:
     changes = {name: value for name in dataclasses.asdict(FULL) if (value := getattr(options, name)) is not None}
     size = dataclasses.replace(QUICK if options.quick else FULL, **changes)
     with tempfile.TemporaryDirectory(prefix="posthouse-bench-", dir=options.data) as temporary:
-        results = measure_sites(pathlib.Path(temporary).resolve(), options.build.resolve(), size, options.other)
+        results = measure_sites(pathlib.Path(temporary).resolve(), options.build.resolve(), size, options)
     RESULTS.parent.mkdir(exist_ok=True)
     RESULTS.write_text(json.dumps(results, indent=1))
     print(day_report.as_text(results), flush=True)
-    if size == FULL and options.other == "peers":
+    if size == FULL and options.with_peers:
         day_report.record(results)
 
 

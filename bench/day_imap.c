@@ -110,12 +110,17 @@ static void list_new(struct day *day, struct peer *peer, struct day_account *acc
     }
 }
 
-static void log_in(struct day *day, struct peer *peer, struct day_account *account)
+static void authenticate(struct day *day, struct peer *peer, const struct day_account *account)
 {
     peer->target = &day->imap;
     peer_connect(peer, account->number);
     peer_expect(peer, "* OK");
     command(peer, "LOGIN " DAY_USER " " DAY_PASSWORD, account->number);
+}
+
+static void log_in(struct day *day, struct peer *peer, struct day_account *account)
+{
+    authenticate(day, peer, account);
     command(peer, "LIST \"\" *", 0);
     command(peer, "SELECT INBOX", 0);
     list_new(day, peer, account, DAY_INBOX);
@@ -132,6 +137,13 @@ void day_connect(struct day_worker *worker, const struct day_task *task)
     command(task->account->imap, "STATUS Sent (UIDNEXT)", 0);
     command(task->account->imap, "STATUS Archive (UIDNEXT)", 0);
     enter_idle(task->account->imap);
+}
+
+void day_introduce(struct day_worker *worker, const struct day_task *task)
+{
+    authenticate(worker->day, &worker->peer, task->account);
+    command(&worker->peer, "LOGOUT", 0);
+    peer_close(&worker->peer);
 }
 
 void day_visit(struct day_worker *worker, const struct day_task *task)

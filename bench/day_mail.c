@@ -7,16 +7,11 @@
 #include <strings.h>
 
 #include "day.h"
+#include "message.h"
 
 enum { FIELDS_BYTES = 1024, SIGNATURE_BYTES = 256, OWN_BYTES = 2048 };
 
 #define ID_PREFIX "<day."
-
-/* Copies TEXT with its NUL, and returns the position of the NUL. */
-static char *put(char *out, const char *text)
-{
-    return (char *)mempcpy(out, text, strlen(text) + 1) - 1;
-}
 
 /* Writes the fields that the signature covers, in relaxed form if IS_CANONICAL. */
 static size_t write_fields(const struct day *day, unsigned id, bool is_canonical, char *out)
@@ -127,6 +122,19 @@ static void hash_body(struct day_worker *worker, unsigned id, char out_text[DAY_
     day_hash_end(hash, out_text);
 }
 
+void day_sign(EVP_PKEY *key, const char *text, size_t len, char *out_encoded)
+{
+    unsigned char signature[SIGNATURE_BYTES];
+    size_t signature_len = sizeof signature;
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    if (EVP_DigestSignInit(context, NULL, EVP_sha256(), NULL, key) != 1 ||
+        EVP_DigestSign(context, signature, &signature_len, (const unsigned char *)text, len) != 1) {
+        fail("cannot sign with the DKIM key");
+    }
+    EVP_MD_CTX_free(context);
+    EVP_EncodeBlock((unsigned char *)out_encoded, signature, (int)signature_len);
+}
+
 void day_mail_sign(struct day_worker *worker, unsigned id)
 {
     struct day *day = worker->day;
@@ -138,16 +146,8 @@ void day_mail_sign(struct day_worker *worker, unsigned id)
         tags, FIELDS_BYTES / 2,
         "v=1; a=rsa-sha256; c=relaxed/relaxed; d=sender%u.example; s=day; h=from:to:message-id; bh=%s; b=",
         id % DAY_SENDER_DOMAINS, body_hash);
-    unsigned char signature[SIGNATURE_BYTES];
-    size_t len = sizeof signature;
-    EVP_MD_CTX *context = EVP_MD_CTX_new();
-    if (EVP_DigestSignInit(context, NULL, EVP_sha256(), NULL, day->dkim_key) != 1 ||
-        EVP_DigestSign(context, signature, &len, (unsigned char *)covered, strlen(covered)) != 1) {
-        fail("cannot sign with the DKIM key");
-    }
-    EVP_MD_CTX_free(context);
     char encoded[2 * SIGNATURE_BYTES];
-    EVP_EncodeBlock((unsigned char *)encoded, signature, (int)len);
+    day_sign(day->dkim_key, covered, strlen(covered), encoded);
     if (asprintf(&day->messages[id].signature, "DKIM-Signature: %s%s\r\n", tags, encoded) < 0) {
         fail("out of memory");
     }

@@ -3,6 +3,7 @@
 
 from typing import Any
 
+import day_servers
 import report
 
 KINDS = {
@@ -16,12 +17,30 @@ KINDS = {
     "move": "IMAP move",
     "delete": "IMAP delete",
     "poll": "POP3 poll",
-    "login": "IMAP session with a password hash",
+    "login": "IMAP session",
 }
 
 
+def compared(results: dict[str, Any]) -> dict[str, Any]:
+    """Returns Posthouse, and the peer if it ran."""
+    return {name: site for name, site in results["sites"].items() if name in (day_servers.Posthouse.name, day_servers.Stack.name)}
+
+
+def references_table(results: dict[str, Any]) -> str:
+    ours = results["sites"][day_servers.Posthouse.name]["fixed"]
+    head = ["site", "CPU ms per second", "Posthouse relative to it", "written, KiB per second", "memory (PSS), MiB", "p50 / p99 ms"]
+    rows = []
+    for name, site in results["sites"].items():
+        one = site["fixed"]
+        if name != day_servers.Stack.name:
+            ratio = None if one is ours else ours["cpu_ms"] / one["cpu_ms"]
+            amounts = (report.number(one[key] / 1024, 0) for key in ("written", "pss_kib"))
+            rows.append([name, report.number(one["cpu_ms"], 0), report.number(ratio, 2), *amounts, f"{one['p50']:.1f} / {one['p99']:.1f}"])
+    return str(report.markdown(head, rows))
+
+
 def summary_table(results: dict[str, Any]) -> str:
-    sites = results["sites"]
+    sites = compared(results)
     fixed = [site["fixed"] for site in sites.values()]
     rows = [
         ("CPU, ms per second", [one["cpu_ms"] for one in fixed], 0),
@@ -40,12 +59,12 @@ def summary_table(results: dict[str, Any]) -> str:
 
 
 def kinds_table(results: dict[str, Any]) -> str:
-    kinds = [site["fixed"]["kinds"] for site in results["sites"].values()]
+    kinds = [site["fixed"]["kinds"] for site in compared(results).values()]
     rows = [
         [title, f"{kinds[0][kind]['count']:,}", *(f"{one[kind]['p50']:.1f} / {one[kind]['p99']:.1f}" for one in kinds)]
         for kind, title in KINDS.items()
     ]
-    return str(report.markdown(["latency at the fixed load, p50 / p99 ms", "operations", *results["sites"]], rows))
+    return str(report.markdown(["latency at the fixed load, p50 / p99 ms", "operations", *compared(results)], rows))
 
 
 def steps_table(results: dict[str, Any]) -> str:
@@ -53,7 +72,7 @@ def steps_table(results: dict[str, Any]) -> str:
     columns = (("rate", 0), ("p50", 1), ("p99", 1), ("backlog_s", 1), ("cpu_ms", 0), ("generator_cpu_ms", 0))
     rows = [
         [name, *(report.number(step[key], digits) for key, digits in columns)]
-        for name, site in results["sites"].items()
+        for name, site in compared(results).items()
         for step in sorted([site["fixed"], *site["steps"]], key=lambda step: step["rate"])
     ]
     return str(report.markdown(head, rows))
@@ -62,16 +81,16 @@ def steps_table(results: dict[str, Any]) -> str:
 def verified_line(results: dict[str, Any]) -> str:
     return " ".join(
         f"{name}: {site['verified']['messages']:,} messages verified, {site['verified']['notifications']:,} IDLE notifications."
-        for name, site in results["sites"].items()
+        for name, site in compared(results).items()
     )
 
 
 def as_text(results: dict[str, Any]) -> str:
-    return str(report.paragraphs([table(results) for table in (summary_table, kinds_table, steps_table, verified_line)]))
+    return str(report.paragraphs([table(results) for table in (summary_table, references_table, kinds_table, steps_table, verified_line)]))
 
 
 def headline(results: dict[str, Any]) -> str:
-    ours, peer = results["sites"].values()
+    ours, peer = compared(results).values()
     cpu, memory = (f"{ours['fixed'][key] / peer['fixed'][key]:.0%}" for key in ("cpu_ms", "pss_kib"))
     return (
         f"On a [working day](docs/reference/performance.md#a-working-day) of {results['size']['accounts']:,} accounts, Posthouse takes "
@@ -81,5 +100,6 @@ def headline(results: dict[str, Any]) -> str:
 
 def record(results: dict[str, Any]) -> None:
     report.write_section("day", [report.describe_machine(results["machine"]), summary_table(results), kinds_table(results)])
+    report.write_section("day-floor", [references_table(results)])
     report.write_section("day-steps", [steps_table(results), verified_line(results)])
     report.write_section("day-headline", [headline(results)])

@@ -62,7 +62,7 @@ pop3_no_flag_updates = yes
 pop3_fast_size_lookups = yes
 ssl = required
 auth_cache_size = 16M
-auth_cache_ttl = 5 mins
+auth_cache_ttl = 1 week
 namespace inbox {{
   inbox = yes
   separator = /
@@ -175,6 +175,8 @@ class World(Processes):
 class Site(Processes):
     name: str
     stock_listener: tuple[str, str]  # the port and greeting for the mail that the accounts start with
+    keeps_passwords = True  # whether a verified password needs no second slow hash
+    is_searched = True  # whether to search for the highest load
 
     def start(self, accounts: int) -> None:
         raise NotImplementedError
@@ -235,8 +237,35 @@ class Posthouse(Site):
         relay_servers.wait_until(lambda: servers.ask(self.store, ("index status", {}, b""))[0]["state"] != "working", "the text index")
 
 
+class Baseline(Posthouse):
+    name = "baseline"
+    is_searched = False
+
+    def __init__(self, directory: pathlib.Path, binary: pathlib.Path) -> None:
+        super().__init__(directory, binary)
+        self.name = output_of(binary, "--version").splitlines()[0]
+        checked = subprocess.run([*self.command, "--set", "auth.cache_until_changed=true", "check-config"], capture_output=True, check=False)
+        self.keeps_passwords = checked.returncode == 0
+
+
+class Floor(Site):
+    """bench/floor.c."""
+
+    name = "floor"
+    stock_listener = ("25", "EHLO")
+    is_searched = False
+
+    def __init__(self, directory: pathlib.Path, binary: pathlib.Path, world: World) -> None:
+        super().__init__(directory)
+        self.binary, self.world = binary, world
+
+    def start(self, accounts: int) -> None:
+        self.launch([self.binary, str(accounts), self.world.dkim_key, self.world.sink_pem, self.directory / "mail"], (ADDRESS, 25))
+
+
 class OneProcess(Posthouse):
     name = "without a front process"
+    is_searched = False
 
     def start(self, accounts: int) -> None:
         self.command += ["--set", "sandbox.front_process=false"]

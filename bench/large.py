@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import large_peer
 import mail_servers
 import measure
 import report
@@ -178,7 +179,7 @@ class Run:
         self.imap()
 
 
-def fill(server: Posthouse, build: pathlib.Path, messages: int) -> None:
+def fill(server: mail_servers.Posthouse, build: pathlib.Path, messages: int) -> None:
     server.add_domain()
     server.add_users("large", 1)
     server.add_users("other", 1)
@@ -191,19 +192,39 @@ def table(rows: dict[str, dict[str, float]]) -> str:
     return str(report.markdown(["operation", "ms", "server CPU ms", "longest delivery to another user, ms"], cells))
 
 
-def run(build: pathlib.Path, data: str | None, is_quick: bool) -> None:
+def run_alone(directory: pathlib.Path, build: pathlib.Path, messages: int) -> dict[str, dict[str, float]]:
+    server = Posthouse(directory, build / "posthouse")
+    measured = Run(server, messages)
+    try:
+        fill(server.start(), build, messages)
+        measured.all()
+    finally:
+        server.stop()
+    return measured.rows
+
+
+def run_beside_peer(directory: pathlib.Path, build: pathlib.Path, messages: int) -> list[large_peer.Rows]:
+    directory.chmod(0o711)  # Dovecot's processes have users of their own
+    ours = mail_servers.Posthouse(directory / "posthouse", build / "posthouse", has_cheap_hashes=True)
+    peer = large_peer.Dovecot(directory / "dovecot")
+    try:
+        fill(ours.start(), build, messages)
+        large_peer.fill(peer, ours, messages)
+        os.sync()
+        return [large_peer.run(server, messages) for server in (ours, peer)]
+    finally:
+        ours.stop()
+        peer.stop()
+
+
+def run(build: pathlib.Path, data: str | None, is_quick: bool, name: str) -> None:
+    """NAME is `large` or `large-peer`."""
     machine = {"processors": os.cpu_count(), "load": os.getloadavg()[0]}
     messages = 5000 if is_quick else 100000
     with tempfile.TemporaryDirectory(prefix="posthouse-bench-", dir=data) as temporary:
-        server = Posthouse(pathlib.Path(temporary).resolve(), build / "posthouse")
-        measured = Run(server, messages)
-        try:
-            fill(server.start(), build, messages)
-            measured.all()
-        finally:
-            server.stop()
-    (ROOT / "build" / "bench-large.json").write_text(json.dumps({"machine": machine, "rows": measured.rows}, indent=1))
-    texts = [f"{report.describe_machine(machine)} One run with {messages:,} messages.", table(measured.rows)]
+        rows: Any = (run_alone if name == "large" else run_beside_peer)(pathlib.Path(temporary).resolve(), build, messages)
+    (ROOT / "build" / f"bench-{name}.json").write_text(json.dumps({"machine": machine, "rows": rows}, indent=1))
+    texts = [f"{report.describe_machine(machine)} One run with {messages:,} messages.", table(rows) if name == "large" else large_peer.table(*rows)]
     print("\n\n".join(texts))
     if not is_quick:
-        report.write_section("large", texts)
+        report.write_section(name, texts)

@@ -27,7 +27,7 @@ enum {
 
 static size_t largest(const struct mail *mail)
 {
-    return mail->size == MAIL_MIX ? MIX_MAX_BYTES : mail->size;
+    return mail->size < MAIL_MIN_BYTES ? MIX_MAX_BYTES : mail->size;
 }
 
 static char *make_base64(size_t lines)
@@ -57,6 +57,9 @@ void mail_open(struct mail *mail, const char *corpus_directory, size_t size)
     clock_gettime(CLOCK_REALTIME, &now);
     *mail = (struct mail){.size = size, .run = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec};
     corpus_read(&mail->corpus, corpus_directory);
+    if (size < MAIL_MIN_BYTES) {
+        html_make(&mail->html, &mail->corpus);
+    }
     if (largest(mail) > PLAIN_MAX_BYTES) {
         mail->base64 = make_base64(START_LINES + largest(mail) / BASE64_LINE_BYTES);
     }
@@ -66,6 +69,7 @@ void mail_close(struct mail *mail)
 {
     corpus_free(&mail->corpus);
     free(mail->base64);
+    free(mail->html.text);
 }
 
 size_t mail_parse_size(const char *text)
@@ -73,10 +77,14 @@ size_t mail_parse_size(const char *text)
     if (strcmp(text, "mix") == 0) {
         return MAIL_MIX;
     }
+    if (strcmp(text, "html") == 0) {
+        return MAIL_HTML;
+    }
     char *end;
     long size = strtol(text, &end, 10);
     if (*end != '\0' || size < MAIL_MIN_BYTES || size > MAIL_MAX_BYTES) {
-        fail("expected mix or a size from %d to %d bytes, got: %s", MAIL_MIN_BYTES, MAIL_MAX_BYTES, text);
+        fail("expected mix, html or a size from %d to %d bytes, got: %s", MAIL_MIN_BYTES, MAIL_MAX_BYTES,
+             text);
     }
     return (size_t)size;
 }
@@ -90,8 +98,11 @@ static size_t size_in_mix(uint64_t number)
 {
     /* 37 is coprime to 100, so each hundred is a permutation. The second term rotates it from hundred to hundred. */
     uint64_t slot = (number * 37 + number / 100 * 11) % 100;
-    if (slot < 55) {
+    if (slot < 35) {
         return (size_t)3 * KIB;
+    }
+    if (slot < 65) {
+        return MAIL_HTML;
     }
     if (slot < 85) {
         return (size_t)12 * KIB;
@@ -161,26 +172,34 @@ static size_t remaining(size_t size, const char *start, const char *at)
 size_t mail_make(const struct mail *mail, uint64_t number, bool is_stuffed, char *out_text)
 {
     size_t size = mail->size == MAIL_MIX ? size_in_mix(number) : mail->size;
-    bool has_attachment = size > PLAIN_MAX_BYTES;
-    size_t lead = has_attachment ? LEAD_BYTES : size;
+    static const size_t html_kib[] = {20, 30, 40, 60, 100};
+    const bool is_html = size == MAIL_HTML;
+    size = is_html ? html_kib[(number + number / 32) % 5] * KIB : size;
+    bool is_multipart = size > PLAIN_MAX_BYTES;
+    size_t lead = is_multipart ? LEAD_BYTES : size;
     size_t index = (size_t)(number * 7919 % mail->corpus.count);
     char *at = add_header(out_text, &mail->corpus, index, lead / 3);
     at += snprintf(at, 128, "Message-ID: <%" PRIx64 ".%" PRIx64 "@bench.example>\r\nMIME-Version: 1.0\r\n",
                    mail->run, number);
-    if (has_attachment) {
-        at = add_string(at,
-                        "Content-Type: multipart/mixed; boundary=\"" BOUNDARY "\"\r\n\r\n--" BOUNDARY "\r\n");
+    if (is_multipart) {
+        at =
+            add_string(at, is_html ? "Content-Type: multipart/alternative" : "Content-Type: multipart/mixed");
+        at = add_string(at, "; boundary=\"" BOUNDARY "\"\r\n\r\n--" BOUNDARY "\r\n");
     }
     at = add_string(at, TEXT_TYPE);
     at = add_text(at, &mail->corpus, index, remaining(lead, out_text, at), is_stuffed);
-    if (has_attachment) {
+    if (is_html) {
+        at = add_string(at, "\r\n--" BOUNDARY "\r\nContent-Type: text/html; charset=utf-8\r\n"
+                            "Content-Transfer-Encoding: quoted-printable\r\n\r\n");
+        at = html_add(at, &mail->html, (size_t)(number * 30011), remaining(size, out_text, at));
+    } else if (is_multipart) {
         at = add_string(at, "\r\n--" BOUNDARY "\r\nContent-Type: application/octet-stream\r\n"
                             "Content-Disposition: attachment; filename=\"attachment.bin\"\r\n"
                             "Content-Transfer-Encoding: base64\r\n\r\n");
         size_t lines = remaining(size, out_text, at) / BASE64_LINE_BYTES;
         size_t first = (size_t)(number * 30011 % START_LINES);
         at = mempcpy(at, mail->base64 + first * BASE64_LINE_BYTES, lines * BASE64_LINE_BYTES);
-        at = add_string(at, "\r\n--" BOUNDARY "--\r\n");
     }
+    at = add_string(at, is_multipart ? "\r\n--" BOUNDARY "--\r\n" : "");
     return (size_t)(at - out_text);
 }

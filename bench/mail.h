@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Realistic messages for the load: header and text from the corpus, and above 6 KiB an attachment of random bytes in
- * base64. Making a message costs one copy. A message's number determines it, except for its unique Message-ID.
+ * base64, or an HTML alternative. Making a message costs one copy. A message's number determines it, except for its unique Message-ID.
  */
 #ifndef BENCH_MAIL_H
 #define BENCH_MAIL_H
@@ -10,9 +10,12 @@
 #include <stdint.h>
 
 #include "corpus.h"
+#include "html.h"
 
 enum {
-    MAIL_MIX = 0, /* every 100 messages have 55 of 3 KiB, 30 of 12 KiB, 12 of 50 KiB and 3 of 350 KiB */
+    MAIL_MIX =
+        0, /* every 100 messages have 35 of 3 KiB, 20 of 12 KiB, 12 of 50 KiB, 3 of 350 KiB and 30 of MAIL_HTML */
+    MAIL_HTML = 1, /* a text part and an HTML part, of 20, 30, 40, 60 and 100 KiB in turn */
     MAIL_MIN_BYTES = 1024,
     MAIL_MAX_BYTES = 64 * 1024 * 1024,
 };
@@ -20,18 +23,19 @@ enum {
 /* Read-only after mail_open, so threads can share it. */
 struct mail {
     struct corpus corpus;
-    size_t size;  /* of each message, or MAIL_MIX */
+    size_t size; /* of each message, or MAIL_MIX or MAIL_HTML */
+    struct html html;
     char *base64; /* the lines that attachments are cut from */
     uint64_t run; /* makes Message-IDs unique across runs */
 };
 
 void mail_open(struct mail *mail, const char *corpus_directory, size_t size);
 void mail_close(struct mail *mail);
-/* Parses "mix" or a number of bytes. Ends the program if TEXT is neither. */
+/* Parses "mix", "html" or a number of bytes. Ends the program on anything else. */
 size_t mail_parse_size(const char *text);
 /* Returns the buffer size that holds any message, with 256 bytes to spare. */
 size_t mail_capacity(const struct mail *mail);
-/* Writes message NUMBER, dot-stuffed if IS_STUFFED, and returns its length: the nominal size, to within a line. */
+/* Writes message NUMBER, dot-stuffed if IS_STUFFED, and returns its length: the nominal size, to within a line or a block. */
 size_t mail_make(const struct mail *mail, uint64_t number, bool is_stuffed, char *out_text);
 
 #endif

@@ -34,7 +34,8 @@ class Operation:
 MIX = Kind("mix", "mix", "mix", 8, 1600, (800, 200))
 LARGE = Kind("2mb", "2 MB", str(2 << 20), 4, 40, (20, 12), users=4)
 SMALL = Kind("2kb", "2 KB", "2048", 8, 1600, (1600, 200))
-KINDS = (MIX, LARGE, SMALL)
+HTML = Kind("html", "HTML", "html", 8, 1600, (400, 200))
+KINDS = (MIX, HTML, LARGE, SMALL)
 
 DELIVER = Operation("deliver", "LMTP delivery", "deliver", "lmtp", is_write=True)
 APPEND = Operation("append", "IMAP APPEND", "imap-append", "imap", is_write=True)
@@ -50,6 +51,7 @@ IN_CLEAR = [
     (MIX, FETCH),
     (MIX, FETCH_ALL),
     (MIX, HEADERS),
+    (HTML, FETCH_ALL),
     (LARGE, DELIVER),
     (LARGE, FETCH),
     (LARGE, RETR),
@@ -78,5 +80,6 @@ class Work:
 WORKS = [
     *(Work(kind, operation, is_tls=True) for kind in KINDS for operation in (DELIVER, APPEND, FETCH, RETR)),
     *(Work(MIX, operation, is_tls=True) for operation in (FETCH_ALL, HEADERS)),
+    Work(HTML, FETCH_ALL, is_tls=True),
     *(Work(kind, operation, is_tls=False) for kind, operation in IN_CLEAR),
 ]

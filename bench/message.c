@@ -14,6 +14,11 @@ uint32_t next_random(uint64_t *state, uint32_t below)
     return (uint32_t)(*state >> 32) % below;
 }
 
+char *put(char *out, const char *text)
+{
+    return (char *)mempcpy(out, text, strlen(text) + 1) - 1;
+}
+
 static const char *const words[] = {
     "meeting", "report",   "the",     "and",      "please",   "invoice",  "tomorrow",
     "of",      "attached", "regards", "schedule", "with",     "team",     "project",

@@ -15,4 +15,7 @@ uint32_t next_random(uint64_t *state, uint32_t below);
  * no line that begins with a dot. OUT has MESSAGE_MAX_BYTES and room for a line. Returns its octets. */
 size_t make_message(uint64_t *random, size_t size, const char *user, char *out_text);
 
+/* Copies TEXT with its NUL, and returns the position of the NUL. */
+char *put(char *out, const char *text);
+
 #endif

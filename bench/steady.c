@@ -9,6 +9,7 @@
  *   deliver   LMTP; a message an operation, over one connection a thread
  *   stat      POP3; USER, PASS, STAT, QUIT
  *   session   POP3; USER, PASS, STAT, LIST, UIDL, RETR of the last message, QUIT
+ *   fetch     POP3; USER, PASS, STAT, RETR of all messages, QUIT
  *   delete    POP3; USER, PASS, STAT, DELE of all messages, QUIT
  *   collect   POP3; USER, PASS, STAT, then TOP n 0 of all messages, to see which there are
  *
@@ -329,6 +330,17 @@ static bool delete_all(struct worker *worker, long messages)
     return is_done;
 }
 
+static bool fetch_all(struct worker *worker, long messages)
+{
+    char line[32];
+    bool is_done = true;
+    for (long i = 1; i <= messages && is_done; i++) {
+        snprintf(line, sizeof line, "RETR %ld\r\n", i);
+        is_done = list(worker, STEP_RETR, line);
+    }
+    return is_done;
+}
+
 static bool collect_all(struct worker *worker, long messages)
 {
     char line[32];
@@ -371,6 +383,11 @@ static bool delete_session(struct worker *worker, long operation)
     return run_session(worker, operation, delete_all);
 }
 
+static bool fetch_session(struct worker *worker, long operation)
+{
+    return run_session(worker, operation, fetch_all);
+}
+
 static bool collect_session(struct worker *worker, long operation)
 {
     return run_session(worker, operation, collect_all);
@@ -378,7 +395,7 @@ static bool collect_session(struct worker *worker, long operation)
 
 static const struct work works[] = {
     {"deliver", deliver},       {"stat", stat_session},       {"session", read_session},
-    {"delete", delete_session}, {"collect", collect_session},
+    {"delete", delete_session}, {"collect", collect_session}, {"fetch", fetch_session},
 };
 
 /* ---- The run ---- */
@@ -587,7 +604,7 @@ static void take_options(struct load *load, int argc, char **argv)
         }
     }
     if (argc - optind < 2) {
-        fputs("usage: posthouse-steady deliver|stat|session|delete|collect [option]... HOST:PORT...\n",
+        fputs("usage: posthouse-steady deliver|stat|session|fetch|delete|collect [option]... HOST:PORT...\n",
               stderr);
         exit(EX_USAGE);
     }
