@@ -53,7 +53,8 @@ def cycle(comparison: Comparison, target: Target, count: int) -> Figures:
     before = comparison.totals(target)
     time.sleep(IDLE_SECONDS)
     idle = {key: (value - before[key]) / IDLE_SECONDS for key, value in comparison.totals(target).items()}
-    if comparison.session.execute(f"SELECT messageid FROM {target.keyspace}.messagev3 LIMIT 1").one():  # noqa: S608
+    table = "messagev3" if target.keyspace == "james" else "content"
+    if comparison.session.execute(f"SELECT * FROM {target.keyspace}.{table} LIMIT 1").one():  # noqa: S608
         raise RuntimeError(f"{target.title}: a deleted message is still stored")
     return {work: {key: (one[key] - rate * one["seconds"]) / count for key, rate in idle.items()} for work, one in steps.items()}
 

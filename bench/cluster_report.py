@@ -246,7 +246,8 @@ def cycle_table(results: dict) -> str:
             median = {key: statistics.median(values) for key, values in sums.items()}
             cells += [f"{median['server_cpu_ms']:.2f} + {median['cassandra_cpu_ms']:.2f}", f"{median['reads']:.1f}, {median['writes']:.1f}"]
             cpu.append([server + node for server, node in zip(sums["server_cpu_ms"], sums["cassandra_cpu_ms"], strict=True)])
-        rows.append([*cells, report.spread([ours / james for james, ours in zip(*cpu, strict=True)], 2)])
+        ratios = [ours / james for james, ours in zip(*cpu, strict=True)]
+        rows.append([*cells, report.spread((min(ratios), statistics.median(ratios), max(ratios)), 2)])
     return markdown(head, rows)
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import report
 from mail_run import Results
-from mail_works import IN_CLEAR, MIX, WORKS, Work
+from mail_works import IN_CLEAR, LARGE, MIX, WORKS, Work
 
 SERVERS = {report.OURS: "Posthouse", **report.PEERS}
 
@@ -65,7 +65,7 @@ def logins_table(results: Results) -> str:
 
 def readme_table(results: Results) -> str:
     works = [work for work in measured(results, is_tls=True) if work.kind == MIX or (work.kind, work.operation) in IN_CLEAR]
-    rows = [[work.title, *report.medians(results, work.name, "cpu_ms", 3 if work.kind == MIX else 1)] for work in works]
+    rows = [[work.title, *report.medians(results, work.name, "cpu_ms", 1 if work.kind == LARGE else 3)] for work in works]
     rows.append(["bytes on disk, mix", *disk_cells(results, MIX.name)])
     return str(report.markdown(["CPU ms per message, over TLS", *SERVERS.values()], rows))
 
