@@ -244,8 +244,8 @@ class Baseline(Posthouse):
     def __init__(self, directory: pathlib.Path, binary: pathlib.Path) -> None:
         super().__init__(directory, binary)
         self.name = output_of(binary, "--version").splitlines()[0]
-        checked = subprocess.run([*self.command, "--set", "auth.cache_until_changed=true", "check-config"], capture_output=True, check=False)
-        self.keeps_passwords = checked.returncode == 0
+        check = [*self.command, "--set", "auth.cache_until_changed=true", "check-config"]
+        self.keeps_passwords = subprocess.run(check, capture_output=True, check=False).returncode == 0
 
 
 class Floor(Site):

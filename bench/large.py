@@ -224,7 +224,8 @@ def run(build: pathlib.Path, data: str | None, is_quick: bool, name: str) -> Non
     with tempfile.TemporaryDirectory(prefix="posthouse-bench-", dir=data) as temporary:
         rows: Any = (run_alone if name == "large" else run_beside_peer)(pathlib.Path(temporary).resolve(), build, messages)
     (ROOT / "build" / f"bench-{name}.json").write_text(json.dumps({"machine": machine, "rows": rows}, indent=1))
-    texts = [f"{report.describe_machine(machine)} One run with {messages:,} messages.", table(rows) if name == "large" else large_peer.table(*rows)]
+    shown = table(rows) if name == "large" else large_peer.table(*rows)
+    texts = [f"{report.describe_machine(machine)} One run with {messages:,} messages.", shown]
     print("\n\n".join(texts))
     if not is_quick:
         report.write_section(name, texts)

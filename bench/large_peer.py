@@ -99,8 +99,8 @@ def run(server: Any, messages: int) -> Rows:
     server.stop()
     session = Session(server.start())
     server.settle()
-    for name in (b"Copied", b"Moved"):
-        session.ask(b"CREATE " + name)
+    session.ask(b"CREATE Copied")
+    session.ask(b"CREATE Moved")
     rows = {}
     for title, command in COMMANDS:
         measure.progress(f"{server.name}: {title or command}")
