@@ -136,7 +136,6 @@ static void a_restart_goes_on_above_what_was_given(void **state)
     }
 }
 
-/* The plan that would have raised the bound fails: the next one must raise it. */
 static void a_large_plan_raises_the_bound_once_for_each_step(void **state)
 {
     enum { MESSAGES = 200 };
@@ -160,6 +159,7 @@ static void a_large_plan_raises_the_bound_once_for_each_step(void **state)
     assert_true(uid > MESSAGES);
 }
 
+/* The plan that would have raised the bound fails: the next one must raise it. */
 static void a_bound_that_was_not_written_is_not_believed(void **state)
 {
     struct fixture *f = *state;
