@@ -2,6 +2,7 @@
 """IMAP commands on all of one large mailbox, in Posthouse and in Dovecot with its full-text index."""
 
 import imaplib
+import os
 import pathlib
 import re
 import socket
@@ -50,7 +51,11 @@ class Session:
     """A client that spends little time on long replies."""
 
     def __init__(self, server: Any) -> None:
-        self.connection = socket.create_connection(("127.0.0.1", server.ports["imap"]))
+        self.server = server
+        self.connect()
+
+    def connect(self) -> None:
+        self.connection = socket.create_connection(("127.0.0.1", self.server.ports["imap"]))
         self.ask(f"LOGIN {OWNER} {servers.PASSWORD}".encode())
 
     def ask(self, command: bytes) -> bytes:
@@ -85,14 +90,28 @@ def fill(peer: Dovecot, ours: Any, messages: int) -> None:
 
 
 def cost(server: Any, action: Callable[..., object], *arguments: object) -> dict[str, float]:
-    cpu, started = measure.cpu_s(server.process.pid), time.monotonic()
+    def cpu_seconds() -> float:
+        times = os.times()  # its children are the runs of doveadm
+        return float(measure.cpu_s(server.process.pid) + times.children_user + times.children_system)
+
+    cpu, started = cpu_seconds(), time.monotonic()
     action(*arguments)
-    return {"ms": (time.monotonic() - started) * 1000, "cpu_ms": (measure.cpu_s(server.process.pid) - cpu) * 1000}
+    return {"ms": (time.monotonic() - started) * 1000, "cpu_ms": (cpu_seconds() - cpu) * 1000}
 
 
 def search(session: Session, command: bytes) -> None:
     if not re.search(rb"\n\* SEARCH \d", session.ask(command)):
         raise RuntimeError(f"{command!r} found nothing")
+
+
+def search_first(session: Session, command: bytes) -> None:
+    """Dovecot's first search builds the whole index. That takes longer than its 30 minutes for an idle client, so doveadm does it."""
+    if isinstance(session.server, Dovecot):
+        session.connection.close()
+        session.server.make_index(OWNER.partition("@")[0])
+        session.connect()
+        session.ask(b"SELECT INBOX")
+    search(session, command)
 
 
 def run(server: Any, messages: int) -> Rows:
@@ -105,7 +124,7 @@ def run(server: Any, messages: int) -> Rows:
     for title, command in COMMANDS:
         measure.progress(f"{server.name}: {title or command}")
         if "SEARCH" in command:
-            rows[title] = cost(server, search, session, command.encode())
+            rows[title] = cost(server, search_first if title.startswith("first") else search, session, command.encode())
         else:
             rows[title] = cost(server, session.ask, command.encode()) if command else cost(server, server.settle)
     for name, expected in (("INBOX", 0), ("Copied", messages), ("Moved", 0)):
