@@ -173,13 +173,14 @@ static void test_unknown_key(void **state)
                     "log:\n"
                     "  levle: info\n",
                     NULL, "FILE:3: log.levle: no such key; did you mean `log.level`?\n");
-    expect_problems("tls:\n"
-                    "  certificates:\n"
-                    "    - {certificate: /a, key: /b}\n"
-                    "    - {certificate: /a, key: /b,\n"
-                    "       chain: /c}\n",
-                    NULL,
-                    "FILE:5: tls.certificates.1.chain: no such key; expected one of certificate, key\n");
+    expect_problems(
+        "tls:\n"
+        "  certificates:\n"
+        "    - {certificate: /a, key: /b}\n"
+        "    - {certificate: /a, key: /b,\n"
+        "       chain: /c}\n",
+        NULL,
+        "FILE:5: tls.certificates.1.chain: no such key; expected one of certificate, key, alt_certificate, alt_key\n");
 }
 
 static void test_wrong_types(void **state)
@@ -376,10 +377,11 @@ static void test_bad_overrides(void **state)
 {
     (void)state;
     static const char *const unknown[] = {"hostnam=x", "log.level.x=1", "log.color=red", NULL};
-    expect_problems("", unknown,
-                    "--set: hostnam: no such key; did you mean `hostname`?\n"
-                    "--set: log.level.x: no such key\n"
-                    "--set: log.color: no such key; expected one of format, level, trace_one_in\n");
+    expect_problems(
+        "", unknown,
+        "--set: hostnam: no such key; did you mean `hostname`?\n"
+        "--set: log.level.x: no such key\n"
+        "--set: log.color: no such key; expected one of format, level, trace_one_in, header_fields\n");
     static const char *const form[] = {
         "hostname", "=x", "listeners.3.address=127.0.0.1:0", "listeners.0=x", "limits.hops=many", NULL};
     expect_problems(
@@ -537,7 +539,9 @@ static void test_compare(void **state)
                                                "tls.certificates.0.key=/e live\n"
                                                "auth.plaintext_networks= restart\n"
                                                "tls.certificates.1.certificate=(gone) live\n"
-                                               "tls.certificates.1.key=(gone) live\n");
+                                               "tls.certificates.1.key=(gone) live\n"
+                                               "tls.certificates.1.alt_certificate=(gone) live\n"
+                                               "tls.certificates.1.alt_key=(gone) live\n");
     ph_buf_fini(&changes);
     finish(&was);
     finish(&now);
