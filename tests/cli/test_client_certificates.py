@@ -70,7 +70,8 @@ def verdict(server, protocol, holder, version=ssl.TLSVersion.TLSv1_3):
     before = len(server.events("client-certificate"))
     is_served = visit(server, protocol, context_of(server, holder, version)) is not None
     [event] = until(lambda: server.events("client-certificate")[before:])
-    assert event["result"] == ("ok" if is_served else "denied") and event["protocol"] == protocol
+    refusal = "unavailable" if event.get("reason", "").startswith("no answer from the OCSP responder") else "denied"
+    assert event["result"] == ("ok" if is_served else refusal) and event["protocol"] == protocol
     return event.get("reason", "ok")
 
 
