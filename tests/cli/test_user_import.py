@@ -184,7 +184,7 @@ def test_ambiguous_csv_is_refused(server):
     assert set(messages) == set(expected) and all(expected[line] in messages[line] for line in expected), messages
     assert run_import(server, "user", f"a@example.org,{digest}\n", "--scheme", "PLAIN-MD5") == ({"added": 1}, {})
     assert accepts(server, "a@example.org", PASSWORD)
-    for data in [b"PK\x03\x04", b"one,two\n1,2\n", b"user,password,pass\n"]:
+    for data in [b"PK\x03\x04", b"one,two\n1,2\n", b"user,password,pass\ng@example.org,long enough,another one\n"]:
         assert server.error("user", "import", "-", stdin=data) == (65, "invalid")
 
 
