@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* OpenSSL skips a name that it does not know in a list of suites, so each name is looked up by itself. */
+/* OpenSSL skips a name that it does not know in a list of suites, so each name is looked up separately. */
 #include "net/tls_profile.h"
 
 #include <openssl/err.h>

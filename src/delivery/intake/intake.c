@@ -13,7 +13,7 @@ enum { USER_AGE_MAX_US = 1000 * 1000, MESSAGE_ID_BYTES_MAX = 1024 };
 
 /* ---- The envelope ---- */
 
-/* The null sender is everybody's, because notifications have it, unless senders are strict. */
+/* Any user may use the null sender, because notifications have it, unless senders are strict. */
 int ph_delivery_check_sender(struct ph_delivery *delivery, struct ph_error *err)
 {
     struct ph_error reason = {0};
