@@ -330,26 +330,26 @@ static bool delete_all(struct worker *worker, long messages)
     return is_done;
 }
 
-static bool fetch_all(struct worker *worker, long messages)
+/* Sends "COMMAND N ARGUMENTS" for each message, and reads the replies. */
+static bool read_all(struct worker *worker, long messages, const char *command, const char *arguments)
 {
     char line[32];
     bool is_done = true;
     for (long i = 1; i <= messages && is_done; i++) {
-        snprintf(line, sizeof line, "RETR %ld\r\n", i);
+        snprintf(line, sizeof line, "%s %ld%s\r\n", command, i, arguments);
         is_done = list(worker, STEP_RETR, line);
     }
     return is_done;
 }
 
+static bool fetch_all(struct worker *worker, long messages)
+{
+    return read_all(worker, messages, "RETR", "");
+}
+
 static bool collect_all(struct worker *worker, long messages)
 {
-    char line[32];
-    bool is_done = true;
-    for (long i = 1; i <= messages && is_done; i++) {
-        snprintf(line, sizeof line, "TOP %ld 0\r\n", i);
-        is_done = list(worker, STEP_RETR, line);
-    }
-    return is_done;
+    return read_all(worker, messages, "TOP", " 0");
 }
 
 static bool run_session(struct worker *worker, long operation, bool (*what)(struct worker *, long))
