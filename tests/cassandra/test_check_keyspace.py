@@ -122,7 +122,8 @@ def test_check_runs_as_a_task_and_ignores_checkpoints(make_store):
     assert store.task(status=65) == {**totals, "repaired": 0}
     assert store.task("--repair") == {**totals, "repaired": 1}
     rows = store.cql("SELECT name, position, state FROM @taskprogress")
-    assert [tuple(row) for row in rows if row.name != "uidvalidity"] == [checkpoint]
+    # The server writes these two rows on its own schedule.
+    assert [tuple(row) for row in rows if row.name not in ("uidvalidity", "trusted date")] == [checkpoint]
 
 
 def test_options_for_the_other_engine_are_refused(make_store):
