@@ -3,7 +3,7 @@
 """Measures delivery and retrieval of the message mix over TLS on one Cassandra node, with content in the keyspace and in S3.
 
 Starts SeaweedFS, and a Cassandra node unless POSTHOUSE_TEST_CASSANDRA=ADDRESS:PORT names a test node in datacenter dc1. That node
-keeps the keyspaces bench_content_database and bench_content_s3. A full run updates docs/internals/cluster-benchmarks.md; all figures go to
+keeps the keyspaces bench_content_database and bench_content_s3. A full run updates docs/cluster/performance.md; all figures go to
 build/bench-content.json.
 
 With --baseline or --instructions, content is only in the keyspace, APPEND and logins are measured too, and no documentation is

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Part `copies` of tools/run-bench. docs/internals/benchmarks.md describes the method."""
+"""Part `copies` of tools/run-bench. docs/reference/performance.md describes the method."""
 
 import concurrent.futures
 import contextlib

@@ -101,5 +101,4 @@ def headline(results: dict[str, Any]) -> str:
 def record(results: dict[str, Any]) -> None:
     report.write_section("day", [report.describe_machine(results["machine"]), summary_table(results), kinds_table(results)])
     report.write_section("day-floor", [references_table(results)])
-    report.write_section("day-steps", [steps_table(results), verified_line(results)])
     report.write_section("day-headline", [headline(results)])

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures one user's IMAP NOOP while another account keeps the server busy (docs/tasks/shares.md). POSTHOUSE_BIN names the binary."""
+"""Measures one user's IMAP NOOP while another account keeps the server busy (docs/tasks/hosting.md). POSTHOUSE_BIN names the binary."""
 
 import argparse
 import contextlib

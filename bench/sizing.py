@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures what each operation costs Cassandra with 10,000 accounts, 10,000 idle clients and three mailboxes of 100,000 messages.
 
-It starts one Cassandra node and two servers with profile `deferred`. A full run updates docs/cluster/sizing.md.
+It starts one Cassandra node and two servers with profile `deferred`. A full run updates docs/cluster/performance.md.
 """
 
 import argparse

@@ -20,5 +20,5 @@ mailboxes:
   defaults: [Drafts, Sent, Junk, Trash, Archive]
 
 listeners:
-  # Mail from another mail server on this machine. Postfix needs other settings: see docs/tasks/postfix.md in /usr/share/doc/posthouse.
+  # Mail from another mail server on this machine. Postfix needs other settings: see docs/tasks/routing.md in /usr/share/doc/posthouse.
   - {protocol: lmtp, address: "unix:/run/posthouse/lmtp.sock", tls: none, mode: "0660"}

@@ -30,7 +30,7 @@ listeners:
   # Authenticated submission from mail clients.
   - {protocol: submission, address: "0.0.0.0:587", tls: starttls}
   - {protocol: submission, address: "0.0.0.0:465", tls: implicit}
-  # Mail from another mail server on this machine. Postfix needs other settings: see docs/tasks/postfix.md.
+  # Mail from another mail server on this machine. Postfix needs other settings: see docs/tasks/routing.md.
   - {protocol: lmtp, address: "unix:/run/posthouse/lmtp.sock", tls: none, mode: "0660"}
   # Mailbox access.
   - {protocol: pop3, address: "0.0.0.0:110", tls: starttls}

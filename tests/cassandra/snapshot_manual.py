@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the scripts of docs/cluster/snapshots.md."""
+"""Runs the scripts of docs/cluster/backup.md."""
 
 import os
 import shlex
@@ -11,7 +11,7 @@ from support.posthouse import ROOT
 
 def manual_scripts(heading):
     """Returns the scripts under that heading."""
-    return fenced_blocks(section(ROOT / "docs/cluster/snapshots.md", heading), "sh")
+    return fenced_blocks(section(ROOT / "docs/cluster/backup.md", heading), "sh")
 
 
 def run_script(script, programs, check=True, **variables):

@@ -66,7 +66,7 @@ def test_james_removes_the_content_that_it_shares(make_keyspace):
 
 @pytest.mark.long
 def test_the_recipe_of_the_manual_clears_a_node(tmp_path):
-    recipe = re.findall(r"^ +nodetool (.*)$", (ROOT / "docs/cluster/encryption.md").read_text(), re.MULTILINE)
+    recipe = re.findall(r"^ +nodetool (.*)$", (ROOT / "docs/tasks/erasure.md").read_text(), re.MULTILINE)
     assert len(recipe) >= 4
     node = Node(tmp_path / "node", patience=PATIENCE, jmx_port=free_ports(1)[0])
     try:

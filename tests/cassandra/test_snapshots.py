@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The snapshot procedures of docs/cluster/snapshots.md, run as printed on nodes of their own. The snapshot is taken while mail arrives."""
+"""The snapshot procedures of docs/cluster/backup.md, run as printed on nodes of their own. The snapshot is taken while mail arrives."""
 
 import concurrent.futures
 import contextlib

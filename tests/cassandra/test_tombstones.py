@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tombstones: what reads come across of what was deleted, which is what makes a Cassandra slow over the years. Cassandra counts them itself,
-in the trace of a read of the whole table. docs/internals/tombstones.md has these numbers."""
+in the trace of a read of the whole table. docs/internals/cassandra.md has these numbers."""
 
 import re
 import uuid

@@ -90,7 +90,7 @@ def test_an_older_store_keeps_its_format_until_it_is_finalized():
         server.stop()
         assert rows(server, "PRAGMA user_version") == [(5,)]
 
-        assert b"65c5c32 of 0.1.0 can no longer open it" in server.cli("schema", "finalize").stdout
+        assert b"finalized: 0.1.0 can no longer open it" in server.cli("schema", "finalize").stdout
         assert rows(server, "PRAGMA user_version") == [(7,)]
         assert b"finalize" not in server.cli("schema", "check").stderr
         server.start()

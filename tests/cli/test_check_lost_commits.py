@@ -96,7 +96,7 @@ def test_a_rolled_back_database_is_reported_and_its_mail_saved(filled, evidence)
     assert whole.endswith(message(3)) and USER.encode() in whole
     assert b"".join(saved(filled, "*.header") + saved(filled, "*.body")).endswith(message(4, large))
 
-    filled.deliver(whole.split(b"\n", 2)[2], USER)  # as docs/tasks/lost-commits.md describes it
+    filled.deliver(whole.split(b"\n", 2)[2], USER)  # as docs/tasks/repair.md describes it
     assert filled.cli("message", "show", USER, filled.json("message", "list", USER)[-1]["id"]).stdout.endswith(message(3))
     shutil.rmtree(filled.data_dir / "lost")
     assert findings(filled, "--full") == []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the scripts and commands of large-mailboxes.md, site-rules.md and merger.md, as the pages have them."""
+"""Runs the scripts and commands of quotas.md, site-rules.md and domain-changes.md, as the pages have them."""
 
 import email.message
 import email.policy
@@ -45,9 +45,9 @@ def test_archiving_by_year(tmp_path):
         mbox = tmp_path / "old"
         mbox.write_text("".join(f"From a@example.net Thu Jan  1 00:00:00 2015\n{fields[name]}Subject: {name}\n\nx\n\n" for name in fields))
         site.cli("import", USER, mbox, "--mailbox", "INBOX")
-        (tmp_path / "archive.sieve").write_text(script("large-mailboxes.md", "Archiving by year"))
+        (tmp_path / "archive.sieve").write_text(script("quotas.md", "Archiving by year"))
         for heading in ("Finding the largest", "Archiving by year"):
-            run(site, *commands("large-mailboxes.md", heading, tmp_path))
+            run(site, *commands("quotas.md", heading, tmp_path))
         assert [sorted(subjects(site, mailbox=name)) for name in ("INBOX", "Archive/2019", "Archive/2020")] == [
             ["new", "undated"], ["received"], ["dated"]]  # fmt: skip
 
@@ -108,7 +108,7 @@ def test_merging_two_sites_and_then_their_domains(online, tmp_path):
             other.user_add(user, PASSWORD)
             other.deliver(b"Subject: early\r\n\r\n", user)
         other.alias_add("info@example.net", bob)
-        backup, restore, publish, backup_again, restore_again = commands("merger.md", "Two sites", tmp_path)
+        backup, restore, publish, backup_again, restore_again = commands("domain-changes.md", "Two sites", tmp_path)
         run(other, backup)
         run(site, restore + publish)
         other.deliver(b"Subject: late\r\n\r\n", bob)
@@ -117,7 +117,7 @@ def test_merging_two_sites_and_then_their_domains(online, tmp_path):
     assert subjects(site, bob) == ["early", "late"]
     site.cli("user", "verify", bob, "--password-stdin", stdin=PASSWORD.encode())
 
-    for block in commands("merger.md", "Two domains", tmp_path):
+    for block in commands("domain-changes.md", "Two domains", tmp_path):
         run(site, block)
     for address in (bob, "info@example.net", second):
         site.deliver(f"Subject: {address}\r\n\r\n".encode(), address)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The recipes of docs/tasks/postfix.md, run as written against Postfix with Debian's own main.cf and master.cf.
+"""The recipes of docs/tasks/routing.md, run as written against Postfix with Debian's own main.cf and master.cf.
 
 Postfix and Posthouse share a private network and private copies of Postfix's directories and /run. Needs root.
 """
@@ -13,7 +13,7 @@ from support.documents import fenced_blocks, section
 from support.posthouse import ROOT
 from support.process import WITH_US, run, until
 
-PAGE = ROOT / "docs/tasks/postfix.md"
+PAGE = ROOT / "docs/tasks/routing.md"
 TCP, UNIX = "LMTP over TCP", "LMTP over a unix socket"
 USER, PASSWORD = "alice@example.org", "correct-horse-battery"
 CLIENT = "192.0.2.1"  # on the private loopback interface, and outside mynetworks

@@ -65,7 +65,7 @@ def test_the_manual_tells_the_builds_apart(release, old_binary, tmp_path):
     (command,) = [line for line in page.splitlines() if line.startswith("    posthouse --help")]
     (tmp_path / "posthouse").symlink_to(old_binary)
     result = subprocess.run(command, shell=True, env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, capture_output=True, check=True)
-    assert result.stdout.decode() == f"{release}\n"
+    assert result.stdout.decode() == {"65c5c32": "0.1.0\n", "c0b48e1": "0.1.1\n"}[release]
 
 
 @builds_of_0_1_0

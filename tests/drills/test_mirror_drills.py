@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The procedures of docs/tasks/mirror.md, docs/tasks/mirror-switch.md and docs/tasks/mirror-recover.md."""
+"""The procedures of docs/tasks/mirror.md."""
 
 import re
 
@@ -37,7 +37,7 @@ def disturb(site, primary, mirror, alice):
 
 
 def promote(site, mirror, queued):
-    with Procedure("tasks/mirror-switch.md", "If the primary is lost") as steps:
+    with Procedure("tasks/mirror.md", "If the primary is lost") as steps:
         steps.run(2, mirror)
         steps.run(3, mirror)
         site.direct_clients_to(mirror)
@@ -48,7 +48,7 @@ def promote(site, mirror, queued):
 
 def recover(site, old, new, deleted):
     (site.machines / "old.example.org").symlink_to(old.name)
-    with Procedure("tasks/mirror-recover.md", "Procedure") as steps:
+    with Procedure("tasks/mirror.md", "Recovery procedure") as steps:
         steps.run(1, old)
         site.heal()
         steps.run(2, new)
@@ -58,7 +58,7 @@ def recover(site, old, new, deleted):
 
 
 def switch(site, old, new, alice):
-    with Procedure("tasks/mirror-switch.md", "A planned switch") as steps:
+    with Procedure("tasks/mirror.md", "A planned switch") as steps:
         with alice.load():
             await_line(steps, 1, new, "health healthy")
             steps.run(2, old)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The same webadmin requests against James and Posthouse. Every difference must be listed here and in docs/reference/webadmin.md.
+"""The same webadmin requests against James and Posthouse. Every difference must be listed here and in docs/reference/admin-api.md.
 
 Two responses agree if they have the same status, and Posthouse's JSON has every member of James's with the same value. Posthouse
 may have more members. The order of a list does not count.
@@ -17,7 +17,7 @@ from shared_keyspace import JamesAccount, beside
 from webadmin_differences import DIFFERENCES
 from webadmin_requests import DELIVER, NO_TASK, REQUESTS
 
-DOCUMENT = pathlib.Path(__file__).parents[2] / "docs/reference/webadmin.md"
+DOCUMENT = pathlib.Path(__file__).parents[2] / "docs/reference/admin-api.md"
 MESSAGE = b"Subject: tea\r\n\r\nEarl Grey.\r\n"
 ABSENT = "absent"
 # Ids, times, host names and prose: only the JSON type is compared.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The known differences between James's responses and Posthouse's.
 
-Each key is the first cell of a row under "Different responses" in docs/reference/webadmin.md. Its value has the requests that show the
+Each key is the first cell of a row under "Different responses" in docs/reference/admin-api.md. Its value has the requests that show the
 difference, and for each the members that differ, as (James, Posthouse). "HTTP" is the status code.
 """
 

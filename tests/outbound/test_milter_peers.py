@@ -101,7 +101,7 @@ def test_rspamd_rejects_files_into_junk_and_learns(rspamd, make_server, dns):
 
 
 def footer_block(language):
-    steps = section(ROOT / "docs/tasks/footer.md", "Set-up")
+    steps = section(ROOT / "docs/tasks/site-rules.md", "Setting up the footer")
     (block,) = fenced_blocks(textwrap.dedent("\n".join(line for line in steps.split("\n") if line.startswith("   "))), language)
     return block
 

@@ -86,7 +86,7 @@ class RecipeSite(Site):
         config = yaml.safe_load(self.host.path(CONFIG).read_text())
         config["listeners"] = [one for one in config["listeners"] if not one["address"].endswith((":443", ":80"))]
         self.host.path(CONFIG).write_text(yaml.safe_dump(config))
-        with Procedure("tasks/web-server.md", "Set-up") as steps:
+        with Procedure("tasks/webmail.md", "Setting up nginx") as steps:
             self.follow(steps)
         eventually(lambda: self.http(f"https://{HOSTNAME}/account/").status == 200)
 

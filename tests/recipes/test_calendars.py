@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/tasks/calendars.md."""
+"""The recipe for Radicale in docs/tasks/webmail.md."""
 
 import re
 
@@ -9,7 +9,7 @@ from machines import ROUTER
 from manual import Procedure, commands
 from recipe_site import FAILURES, OTHER_CLIENT, PASSWORD
 
-PAGE = "tasks/calendars.md"
+PAGE = "tasks/webmail.md"
 URL = "https://dav.example.org"
 EVENT = ("BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:test\r\nBEGIN:VEVENT\r\nUID:tea\r\nDTSTAMP:20260105T100000Z\r\n"
          "DTSTART:20260105T170000Z\r\nSUMMARY:Tea at five\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n")  # fmt: skip
@@ -22,7 +22,7 @@ PRINCIPAL = '<propfind xmlns="DAV:"><prop><current-user-principal/></prop></prop
 @pytest.fixture(scope="module")
 def site(new_site):
     new_site.set_up_web_server()
-    with Procedure(PAGE, "Set-up") as steps:
+    with Procedure(PAGE, "Setting up Radicale") as steps:
         new_site.follow(steps)
     eventually(lambda: "Radicale" in new_site.http(f"{URL}/.web/").text)
     return new_site
@@ -127,7 +127,7 @@ def test_calendars_follow_a_rename(site):
 def test_removing_the_data_of_one_user(site):
     alice, other = Client(site, site.user("alice")), Client(site, site.user("stays"))
     removed, kept = alice.add_event(), other.add_event()
-    site.shell("\n".join(commands(PAGE, "Removing a user")))
+    site.shell("\n".join(commands(PAGE, "Removing a user's calendars")))
     assert alice.request("GET", removed).status == 404
     assert other.reads(kept)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/tasks/web-server.md and webmail.md. tests/clients uses the same Roundcube settings in a browser."""
+"""The recipes for nginx and Roundcube in docs/tasks/webmail.md. tests/clients uses the same Roundcube settings in a browser."""
 
 import json
 import re
@@ -29,7 +29,7 @@ def site(new_site):
     create_database(new_site.host.path(f"{DATABASE}/roundcube"))
     new_site.shell(f"chown -R www-data: {DATABASE}")
     new_site.write("/etc/roundcube/debian-db.php", f"<?php\n$dbtype='sqlite3'; $basepath='{DATABASE}'; $dbname='roundcube';\n")
-    with Procedure(PAGE, "Set-up") as steps:
+    with Procedure(PAGE, "Setting up Roundcube") as steps:
         new_site.follow(steps)
     eventually(lambda: "rcmloginuser" in new_site.http(URL).text)
     return new_site

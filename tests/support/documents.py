@@ -6,9 +6,10 @@ import textwrap
 
 
 def section(path, heading):
-    """Returns the text from `## HEADING` to the next heading of that level."""
-    (text,) = re.findall(rf"(?ms)^## {re.escape(heading)}\n(.*?)(?=^## |\Z)", path.read_text())
-    return text
+    """Returns the text from HEADING to the next heading of the same or a higher level."""
+    page = path.read_text(encoding="utf-8")
+    (start,) = re.finditer(rf"(?m)^(##+) {re.escape(heading)}\n", page)
+    return re.split(rf"(?m)^#{{2,{len(start[1])}}} ", page[start.end():])[0]
 
 
 def fenced_blocks(text, language):

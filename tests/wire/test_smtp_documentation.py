@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/reference/smtp-replies.md lists the replies of src/smtp/reply.h, and a transcript or a test covers each one."""
+"""docs/reference/smtp.md lists the replies of src/smtp/reply.h, and a transcript or a test covers each one."""
 
 import html
 import pathlib
 import re
+
+from support.documents import section
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
@@ -17,7 +19,7 @@ def replies():
 
 
 def test_the_documentation_has_every_reply():
-    page = (ROOT / "docs/reference/smtp-replies.md").read_text(encoding="utf-8")
+    page = section(ROOT / "docs/reference/smtp.md", "Replies")
     rows = re.findall(r"^\| (\d\d\d(?: [0-9.]+)?) \| (.*) \|$", page, re.M)
     assert [(code, html.unescape(text)) for code, text in rows] == replies()
 

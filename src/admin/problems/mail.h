@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Mails digests of new, worse and resolved problems to the site's addresses and to the customers' administrators.
- * docs/tasks/overview.md has the rules.
+ * docs/tasks/monitoring.md has the rules.
  *
  * Each recipient has a ledger (mail_ledger.h) in the store, so a restart or another reporter repeats nothing. It is written after the
  * digest, so a crash between the two repeats that digest. While the store refuses writes, the ledgers are kept in memory.

@@ -343,7 +343,7 @@ static void print_text(const struct promotion *p)
     }
     print_each(stdout, "Installed: ", json_object_get(p->result, "installed"));
     print_each(stdout, "Kept, although the old primary's differs: ", json_object_get(p->result, "different"));
-    puts("Next steps (docs/tasks/mirror-switch.md):\n"
+    puts("Next steps (docs/tasks/mirror.md):\n"
          "  - systemctl disable posthouse-mirror && systemctl enable --now posthouse\n"
          "  - Direct clients and MX records to this machine.");
     if (!p->is_planned && held > 0) {

@@ -76,7 +76,7 @@ static void check_store(struct ph_doctor *doctor)
     if (is_unreadable && doctor->is_served && row.count > 0) {
         ph_doctor_note(doctor, "the server starts again only if it has a systemd credential: %s", err.text);
     } else if (is_unreadable || (result == PH_EINVALID && (key != NULL || row.count > 0))) {
-        ph_doctor_wrong(doctor, "The server will not start.", "see docs/tasks/encryption-keys.md", "%s",
+        ph_doctor_wrong(doctor, "The server will not start.", "see docs/tasks/encryption.md", "%s",
                         is_unreadable ? key->failure.text : err.text);
     } else if (result == PH_OK && key != NULL) {
         ph_doctor_note(doctor, "the store is encrypted, and opens with the key %s", key->fingerprint);

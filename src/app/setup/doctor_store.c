@@ -239,7 +239,7 @@ void ph_doctor_residency(struct ph_doctor *doctor)
     if (result == PH_EINVALID) {
         ph_doctor_wrong(
             doctor, "Mail may be stored outside the region. The server will not start.",
-            "correct the keyspace's replication or the section cassandra; see docs/cluster/residency.md",
+            "correct the keyspace's replication or the section cassandra; see docs/cluster/datacenters.md",
             "%s", err.text);
     } else if (result != PH_OK) {
         ph_doctor_note(doctor, "cannot compare the cluster with cassandra.allowed_datacenters: %s", err.text);

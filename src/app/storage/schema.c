@@ -17,8 +17,8 @@ static bool is_encrypted(const char *directory)
 static int protect_guards(const struct ph_config *config, const char **out_text, struct ph_error *err)
 {
     static const char *const texts[] = {
-        [PH_RELEASE_ANY] = "the store is finalized: build 65c5c32 of 0.1.0 can no longer open it",
-        [PH_RELEASE_0_2] = "the store is finalized: 0.1.0 can no longer open it",
+        [PH_RELEASE_ANY] = "the store is finalized: 0.1.0 can no longer open it",
+        [PH_RELEASE_0_2] = "the store is finalized: 0.1.0 and 0.1.1 can no longer open it",
         [PH_RELEASE_AFTER_0_2] = "the store is finalized: 0.2.0 and earlier releases can no longer open it"};
     struct ph_layers layers;
     struct ph_log log;
@@ -61,8 +61,8 @@ static void advise_on_sqlite(const char *directory, const struct ph_app_schema_r
             is_encrypted(directory)
                 ? "the store is not finalized, so new encrypted values are not bound to their rows: once you will not go "
                   "back to 0.2.0, stop the server and run `posthouse schema finalize` (docs/start/upgrade.md)"
-                : "the store is not finalized, so large attachments take more CPU: once you will not go back to build "
-                  "65c5c32 of 0.1.0, stop the server and run `posthouse schema finalize` (docs/start/upgrade.md)",
+                : "the store is not finalized, so large attachments take more CPU: once you will not go back to "
+                  "0.1.0, stop the server and run `posthouse schema finalize` (docs/start/upgrade.md)",
             ctx);
     }
 }

@@ -83,6 +83,6 @@ int ph_cassandra_restored_tables_check(struct ph_cql_session *session,
                : ph_fail(
                      err, PH_EINVALID,
                      "keyspace %s is incomplete, and was not changed: load the empty tables and run "
-                     "this command again, or add --force if no backup has them; see docs/cluster/snapshots.md",
+                     "this command again, or add --force if no backup has them; see docs/cluster/backup.md",
                      tables->keyspace->name);
 }

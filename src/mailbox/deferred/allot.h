@@ -1,36 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Who gives UIDs and MODSEQs in profile `deferred`: whoever looks at a mailbox through IMAP, for all that came and changed
- * since somebody did. Nobody who delivers, fetches or deletes has to agree with anybody; a look that finds something costs one
- * conditional batch for a thousand messages.
- *
- *     who changes   writes rows, by plain statements. What comes is found by the key of its row, which is a time. Of flags and
- *                   deletions a mark says, before anything is written, which messages it is about, and after it that all is written
- *     who looks     reads the mailbox's own row, the batches that he does not know yet, and the rows since the time up to which all is
- *                   known to have a number: one round. Where nothing is new, that is all
- *     who allots    reads the same from a quorum of every datacenter, which makes it be there; then, on condition that no other
- *                   batch came between: UIDs for what came, in the order of the keys, one MODSEQ for it and for what the marks
- *                   name, the mailbox's new UIDNEXT and HIGHESTMODSEQ, and the batch itself, all in one partition
- *
- * Promised, whatever fails between any two steps:
- *
- *   1. A message gets one UID. It is given to a row without one by a batch that applies only if the mailbox's row is what was read
- *      before the message's row was: so whoever allots has seen all that earlier batches gave. (They are on a quorum of every
- *      datacenter since he asked for the last one there, and each who came before did.) A row that still lacks the UID that
- *      the last batch lists for it gets that same UID.
- *   2. UIDs ascend in the order in which anybody is shown messages, and whoever is told a UIDNEXT has all messages below it. A reader
- *      takes UIDNEXT first, and rows after it. All batches but the last are on a quorum of his datacenter by 1; what the last one
- *      gave stands in the batch, which lies in the same partition as the mailbox's row and came with it; and the messages themselves were
- *      on a quorum of every datacenter before it was made, as far as a view has them. Who wants more of one may have to come again (mend.h).
- *   3. Whoever is told a HIGHESTMODSEQ has all changes up to it, by the same: a mark counts when it says that all is written, or when
- *      it is so old that nothing of its plan is sent any more. Then the messages that it names are read from every datacenter:
- *      by a later round, for of two reads side by side that of the message may be the earlier one.
- *   4. Nothing comes back. A batch writes numbers alone, and a row that has only those is no message.
- *
- * Times are compared where store/cluster/pop3_floor.h compares them, with the same leeway: the clocks of two servers may be 55 seconds
- * apart.
- *
- * With the link between datacenters down nobody can allot. Mail comes and goes, flags change; IMAP shows what has a UID.
+ * Assigns UIDs and MODSEQs in profile `deferred`, when an IMAP session reads a mailbox that has new messages or changes.
+ * docs/internals/uid-assignment.md has the protocol, and the proofs of its four properties, to which comments refer by number.
  */
 #ifndef PH_MAILBOX_ALLOT_H
 #define PH_MAILBOX_ALLOT_H

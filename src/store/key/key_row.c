@@ -19,7 +19,7 @@ static int fail_damaged(struct ph_error *err)
 {
     return ph_fail(err, PH_EINVALID,
                    "the store is encrypted, but its key row is missing or damaged: restore the row "
-                   "\"" PH_DB_KEY_SETTING "\" of the table settings (see docs/tasks/encryption-keys.md)");
+                   "\"" PH_DB_KEY_SETTING "\" of the table settings (see docs/tasks/encryption.md)");
 }
 
 /* ---- Text ---- */

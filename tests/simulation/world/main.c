@@ -17,7 +17,7 @@
 
 enum { CPU_SECONDS_MAX = 120, STALL_ONE_IN = 200, STREAM = 3000, CLOCK_ERROR_MAX_US = 500 };
 
-/* The bugs of docs/internals/guarantee-tests.md. judge_problems.c injects its own. */
+/* The bugs of docs/internals/testing.md. judge_problems.c injects its own. */
 static void inject_bug(const char *bug)
 {
     if (strcmp(bug, "local-uids") == 0) {

@@ -56,7 +56,7 @@ static int report_sstables(struct ph_erasure *erasure)
     return result == PH_OK
                ? ph_erasure_report(erasure, PH_ERASE_KEPT,
                                    "deleted rows until they are compacted, and their keys for at least "
-                                   "%llu seconds (gc_grace_seconds); see docs/cluster/encryption.md",
+                                   "%llu seconds (gc_grace_seconds); see docs/tasks/erasure.md",
                                    (unsigned long long)seconds)
                : result;
 }
