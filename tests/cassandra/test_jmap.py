@@ -218,7 +218,7 @@ BUDGETS = {
     "Email/get": (5 + 20, 3),
     "Email/changes": (4, 2),
     "SearchSnippet/get": (7, 3),
-    "Email/set": (10, 7),
+    "Email/set": (10, 8),  # one round trip reads the deletion records of the mailboxes that hold the message
     "Email/set destroy": (19, 12),
 }
 # In profile deferred a mark is written before a change, and behind it.
