@@ -108,7 +108,10 @@ def test_the_primary_is_lost_and_its_disk_returns(site):
         assert site.send_queue(new) == ["after the cut", "before the cut"]
 
     with Procedure("tasks/mirror.md", "Starting again") as steps, alice.load():
+        old.shell("touch /var/backups/posthouse-mirror/earlier")
         steps.run(1, old)
+        old.shell('test "$(stat -c %U /var/backups/posthouse)" = root')
+        old.shell("test -e /var/backups/posthouse-mirror.old/earlier")
         steps.run(2, old)
     catch_up(old)
     switch(site, new, old, alice)
