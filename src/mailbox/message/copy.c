@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/hash_index.h"
 #include "base/mem.h"
 #include "mailbox/history.h"
 #include "mailbox/message/copy-private.h"
@@ -247,14 +248,37 @@ struct ph_transfer ph_transfer_slice(const struct ph_transfer *all, size_t at, s
     return some;
 }
 
+/* Returns how many of the first IDS are distinct. */
+static size_t count_until_repeat(const struct ph_uuid *ids, size_t count)
+{
+    struct ph_hash_index seen = {0};
+    size_t next = 0;
+    for (bool is_repeat = false; !is_repeat && next < count; next += is_repeat ? 0 : 1) {
+        const uint32_t hash = ph_hash_uuid(&ids[next]);
+        struct ph_hash_probe probe = ph_hash_index_probe(&seen, hash);
+        for (const uint32_t *at; !is_repeat && (at = ph_hash_probe_next(&probe)) != NULL;) {
+            is_repeat = ph_uuid_eq(&ids[*at], &ids[next]);
+        }
+        ph_hash_index_add(&seen, hash, (uint32_t)next);
+    }
+    ph_hash_index_fini(&seen);
+    return next;
+}
+
 int ph_transfer_run(struct ph_transfer *transfer, struct ph_error *err)
 {
     int result = PH_OK;
     /* Deliveries wait for each transaction. What needs several anyway is cut into short ones. */
     const bool is_long = transfer->mailboxes->caps.has_transactions && transfer->count > PH_EXPUNGE_CHUNK;
     const size_t step = is_long ? SHORT_STEP : PH_EXPUNGE_CHUNK;
-    for (size_t at = 0; result == PH_OK && at < transfer->count; at += step) {
+    for (size_t at = 0; result == PH_OK && at < transfer->count;) {
         struct ph_transfer some = ph_transfer_slice(transfer, at, step);
+        /* In a cluster, concurrent copies can leave two rows of a message, which a listing then names twice.
+         * Within one chunk, both would find the target empty and add a row. */
+        if (!transfer->mailboxes->caps.has_transactions && some.keys == NULL) {
+            some.count = count_until_repeat(some.ids, some.count);
+        }
+        at += some.count;
         result = transfer->mailboxes->backend->transfer_chunk(&some, err);
         transfer->done_count += some.done_count;
     }

@@ -5,23 +5,25 @@
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/uid_validity.h"
+#include "mailbox/user/move-private.h"
 
-/* The time of a successor becomes a UIDVALIDITY, so it must exceed that of ROW. */
+/* The time of a successor becomes a UIDVALIDITY, so it must exceed that of ROW. The rest is a hash of the name. Servers that give up
+ * a name in the same second thus choose one successor, and not two mailboxes with the same name and UIDVALIDITY. */
 static struct ph_uuid new_successor(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                                     struct ph_plan *plan)
 {
     enum { SECOND_US = 1000000, SKEW_SECONDS = 3600, TIME_BYTES = 8 };
-    struct ph_uuid id = ph_uuid_gen_next(mailboxes->ids);
-    if (ph_mailbox_has_agreed_uid_validity(mailboxes, row->user)) {
-        struct ph_mailbox_row next = *row;
-        ph_uid_validity_give(mailboxes, &next, plan);
-        const bool is_behind =
-            next.uid_validity <= row->uid_validity && row->uid_validity - next.uid_validity < SKEW_SECONDS;
-        const uint64_t seconds = is_behind ? row->uid_validity + 1 : next.uid_validity;
-        const struct ph_uuid dated =
-            ph_uuid_first_of_us((seconds * SECOND_US) + (ph_uuid_unix_us(&id) % SECOND_US));
-        memcpy(id.b, dated.b, TIME_BYTES);
+    if (!ph_mailbox_has_agreed_uid_validity(mailboxes, row->user)) {
+        return ph_uuid_gen_next(mailboxes->ids);
     }
+    struct ph_mailbox_row next = *row;
+    ph_uid_validity_give(mailboxes, &next, plan);
+    const bool is_behind =
+        next.uid_validity <= row->uid_validity && row->uid_validity - next.uid_validity < SKEW_SECONDS;
+    const uint64_t seconds = is_behind ? row->uid_validity + 1 : next.uid_validity;
+    const struct ph_uuid dated = ph_uuid_first_of_us(seconds * SECOND_US);
+    struct ph_uuid id = ph_mailbox_derive_id(mailboxes, PH_BYTES("#successor"), row->user, row->name);
+    memcpy(id.b, dated.b, TIME_BYTES);
     return id;
 }
 
