@@ -56,6 +56,9 @@ uint64_t ph_uid_deferred_key(struct ph_uid_policy *policy);
 /* As Apache James counts, by compare and set: see uid_lwt.c. */
 struct ph_uid_policy *ph_uid_lwt_new(struct ph_db *db, const struct ph_clock *clock,
                                      const struct ph_rand *rand);
+/* Makes that policy assign another MODSEQ after a plan that took long. *RETRIES must exist before the first plan. */
+struct ph_retries;
+void ph_uid_lwt_announce_late_plans(struct ph_uid_policy *policy, struct ph_retries *const *retries);
 
 /* `look` and `remove` of policies that count nothing. */
 int ph_uid_look_at_nothing(struct ph_uid_policy *policy, const struct ph_uuid *mailbox, uint64_t *out_uid,

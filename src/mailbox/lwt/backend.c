@@ -35,6 +35,7 @@ static int open_lwt(struct ph_mailboxes *mailboxes, const struct ph_mailboxes_op
     }
     mailboxes->uids =
         ph_uid_lwt_new(options->db, options->clock, options->rand == NULL ? &ph_rand_system : options->rand);
+    ph_uid_lwt_announce_late_plans(mailboxes->uids, &mailboxes->node.retries);
     if (ph_db_traits(options->db)->has_old_keys) {
         struct lwt *lwt = lwt_of(mailboxes);
         lwt->rekey = ph_rekey_new(options->db, options->clock);

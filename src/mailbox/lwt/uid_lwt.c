@@ -18,6 +18,7 @@
 
 #include "base/mem.h"
 #include "base/thread.h"
+#include "mailbox/retries.h"
 #include "mailbox/uid_policy.h"
 #include "net/pool.h"
 #include "store/mailbox/counter.h"
@@ -27,7 +28,8 @@ enum {
     TRIES_MAX = 64,
     FIRST_PAUSE_US = 1000,
     PAUSE_MAX_US = 128000,
-    UID_WITHIN_MS = 10 * 1000
+    UID_WITHIN_MS = 10 * 1000,
+    LATE_MS = 15 * 1000 /* half of the time for which readers wait */
 };
 
 struct lwt_uids {
@@ -35,6 +37,7 @@ struct lwt_uids {
     struct ph_db *db;
     const struct ph_clock *clock;
     const struct ph_rand *rand;
+    struct ph_retries *const *retries; /* NULL: late plans are not announced */
 };
 
 /* What becomes of a counter. */
@@ -175,19 +178,67 @@ static uint64_t wanted(uint64_t now, const struct ph_uid_wish *wish)
     return wish->uid != 0 && wish->uid <= wish->limit ? 0 : now + 1;
 }
 
+struct announcement {
+    struct ph_retry retry;
+    struct lwt_uids *uids;
+    struct ph_uuid mailbox;
+};
+
+static int announce(struct ph_retry *retry, struct ph_error *err)
+{
+    struct announcement *late = (struct announcement *)retry;
+    struct aim aim = {.counter = PH_COUNTER_MODSEQ, .next = next_modseq};
+    return reach(late->uids, &late->mailbox, &aim, 1, err);
+}
+
+struct watch {
+    struct ph_plan_hook hook;
+    struct lwt_uids *uids;
+    struct ph_uuid mailbox;
+    uint64_t begun_ms;
+};
+
+/* Other servers stop rereading a mailbox 30 seconds after its last MODSEQ. A plan that ends later, as on a server that was frozen,
+ * needs another MODSEQ, or they would not see its rows. */
+static void announce_if_late(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
+{
+    const struct watch *watch = (const struct watch *)hook;
+    (void)plan;
+    if ((result == PH_OK || result == PH_EUNKNOWN_OUTCOME) &&
+        ph_mono_ms(watch->uids->clock) > watch->begun_ms + LATE_MS) {
+        struct announcement *late = ph_alloc(sizeof *late);
+        *late = (struct announcement){
+            {.attempt = announce, .what = "announce a late change of a mailbox", .bytes = sizeof *late},
+            watch->uids,
+            watch->mailbox};
+        ph_retries_add(*watch->uids->retries, &late->retry, 0);
+    }
+}
+
+void ph_uid_lwt_announce_late_plans(struct ph_uid_policy *policy, struct ph_retries *const *retries)
+{
+    ((struct lwt_uids *)policy)->retries = retries;
+}
+
 static int number(struct ph_uid_policy *policy, struct ph_plan *plan, const struct ph_uuid *mailbox,
                   const struct ph_uid_wish *wish, const struct ph_number_slots *slots, unsigned slot_count,
                   struct ph_error *err)
 {
-    (void)plan;
     static const struct ph_uid_wish no_wish = {0, 0};
+    struct lwt_uids *uids = (struct lwt_uids *)policy;
+    const uint64_t begun_ms = ph_mono_ms(uids->clock);
     struct aim aims[COUNTERS] = {
         {.counter = PH_COUNTER_UID, .next = wanted, .wish = wish == NULL ? &no_wish : wish},
         {.counter = PH_COUNTER_MODSEQ, .next = next_modseq},
     };
     bool wants_uid = ph_number_slots_want_uid(slots, slot_count);
-    int result = wants_uid ? reach((struct lwt_uids *)policy, mailbox, aims, COUNTERS, err)
-                           : reach((struct lwt_uids *)policy, mailbox, &aims[1], 1, err);
+    int result =
+        wants_uid ? reach(uids, mailbox, aims, COUNTERS, err) : reach(uids, mailbox, &aims[1], 1, err);
+    if (result == PH_OK && plan != NULL && uids->retries != NULL) {
+        struct watch *watch = ph_arena_alloc(plan->arena, sizeof *watch);
+        *watch = (struct watch){{.done = announce_if_late}, uids, *mailbox, begun_ms};
+        ph_plan_hook_add(plan, &watch->hook);
+    }
     uint64_t uid = aims[0].to != 0 ? aims[0].to : aims[0].wish->uid;
     for (unsigned i = 0; result == PH_OK && i < slot_count; i++) {
         if (slots[i].uid != NULL) {
