@@ -139,6 +139,23 @@ int ph_transfer_keep_target(struct ph_mailboxes *mailboxes, const struct ph_mail
                                   : result;
 }
 
+/* Another datacenter may add and delete the same message before it sees these rows, which would hide them from POP3. */
+static void check_maildrop_later(struct ph_copying *c)
+{
+    if (!ph_mailbox_name_is_inbox(c->to->name) || ph_hidden_is(c->to->user) ||
+        !ph_db_may_lag(c->mailboxes->db)) {
+        return;
+    }
+    struct ph_news_item *items = ph_arena_zalloc(&c->arena, c->count * sizeof *items);
+    struct ph_unfinished write = {.mailbox = c->to->id, .items = items, .needs_all_datacenters = true};
+    for (size_t i = 0; i < c->count; i++) {
+        if (c->numbers[i].uid != 0) {
+            items[write.count++] = (struct ph_news_item){.id = c->ids[i], .uid = c->numbers[i].uid};
+        }
+    }
+    ph_unfinished_queue(c->mailboxes, &write, PH_UNFINISHED_DELAY_MS);
+}
+
 static int secure_copies(struct ph_copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
 {
     int result = ph_copying_apply(c, plan, err);
@@ -148,6 +165,7 @@ static int secure_copies(struct ph_copying *c, bool is_move, struct ph_plan *pla
     if (result == PH_OK && c->done_count > 0) {
         result = ph_transfer_keep_target(c->mailboxes, c->to, &c->arena, err);
         replace_targets(c, plan);
+        check_maildrop_later(c);
     }
     return result;
 }

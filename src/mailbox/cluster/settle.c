@@ -85,6 +85,17 @@ static int complete_expunges(struct settling *s, struct ph_error *err)
     return count == 0 ? PH_OK : ph_unfinished_complete(s->mailboxes, rows, count, err);
 }
 
+static void plan_late_row(struct ph_mailboxes *mailboxes, const struct ph_message_row *row,
+                          struct ph_plan *plan)
+{
+    if (mailboxes->caps.has_floors &&
+        ph_real_us(mailboxes->clock) >
+            ph_uuid_unix_us(&row->message_id) + (PH_POP3_LATE_MS * UINT64_C(1000) / 2)) {
+        ph_store_pop3_late_add(plan, &row->mailbox_id, &row->message_id, row->full_content_octets,
+                               (struct ph_bytes){NULL, 0});
+    }
+}
+
 static void plan_listings(struct ph_mailboxes *mailboxes, struct ph_message_state state, struct ph_plan *plan)
 {
     const struct ph_message_row *row = &state.row;
@@ -105,12 +116,7 @@ static void plan_listings(struct ph_mailboxes *mailboxes, struct ph_message_stat
         ph_store_pop3_metadata_add_at(plan, &row->mailbox_id, &row->message_id, row->full_content_octets,
                                       row->written_us);
     }
-    if (mailboxes->caps.has_floors &&
-        ph_real_us(mailboxes->clock) >
-            ph_uuid_unix_us(&row->message_id) + (PH_POP3_LATE_MS * UINT64_C(1000) / 2)) {
-        ph_store_pop3_late_add(plan, &row->mailbox_id, &row->message_id, row->full_content_octets,
-                               (struct ph_bytes){NULL, 0});
-    }
+    plan_late_row(mailboxes, row, plan);
 }
 
 /* Removes a primary row whose listing has a tombstone, if a twin has replaced it or an expunge has also removed the maildrop row. */
@@ -160,29 +166,67 @@ static int list_row(struct settling *s, struct ph_message_state *state, bool is_
     return result;
 }
 
-static int list_rows(struct settling *s, struct ph_error *err)
+/* Which listings each primary row has. */
+struct listings {
+    bool *is_in_maildrop;
+    bool *is_unlisted;
+};
+
+/* Reads the maildrop first. */
+static int read_listings(struct settling *s, struct listings *out, struct ph_error *err)
 {
     const size_t count = s->rows.count;
-    if (count == 0) {
-        return PH_OK;
-    }
     struct ph_uuid *ids = ph_arena_alloc(&s->arena, count * sizeof *ids);
-    bool *is_in_maildrop = ph_arena_zalloc(&s->arena, count);
-    bool *is_unlisted = ph_arena_zalloc(&s->arena, count);
+    *out = (struct listings){ph_arena_zalloc(&s->arena, count), ph_arena_zalloc(&s->arena, count)};
     for (size_t i = 0; i < count; i++) {
         ids[i] = s->rows.items[i].row.message_id;
     }
-    int result = read_maildrop(s, ids, count, is_in_maildrop, err);
-    result = result == PH_OK ? ph_mend_find_unlisted(s->mailboxes, s->rows.items, count, is_unlisted, err)
-                             : result;
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    const int result = read_maildrop(s, ids, count, out->is_in_maildrop, err);
+    return result == PH_OK ? ph_mend_find_unlisted(s->mailboxes, s->rows.items, count, out->is_unlisted, err)
+                           : result;
+}
+
+static int list_rows(struct settling *s, struct ph_error *err)
+{
+    if (s->rows.count == 0) {
+        return PH_OK;
+    }
+    struct listings found;
+    int result = read_listings(s, &found, err);
+    for (size_t i = 0; result == PH_OK && i < s->rows.count; i++) {
         struct ph_message_state *state = &s->rows.items[i];
         if (state->exists && state->row.has_uid && state->row.written_us != 0 &&
-            (is_unlisted[i] || !is_in_maildrop[i])) {
-            result = list_row(s, state, is_in_maildrop[i], err);
+            (found.is_unlisted[i] || !found.is_in_maildrop[i])) {
+            result = list_row(s, state, found.is_in_maildrop[i], err);
         }
     }
     return result;
+}
+
+/* Two datacenters can each copy a message into a mailbox. Deleting one copy then removes the maildrop row that both share.
+ * An expunge removes its listings atomically, so a row that every datacenter still lists afterwards is the other copy. */
+static int restore_maildrop(struct settling *s, struct ph_error *err)
+{
+    if (!s->is_thorough || s->rows.count == 0 || s->mailboxes->caps.has_conditional_copies) {
+        return PH_OK;
+    }
+    struct ph_plan plan;
+    struct listings found;
+    ph_plan_init(&plan, &s->arena);
+    plan.time_us = ph_real_us(s->mailboxes->clock); /* so that an expunge during the reads wins */
+    const bool was_everywhere = ph_db_set_everywhere(true);
+    const int result = read_listings(s, &found, err);
+    (void)ph_db_set_everywhere(was_everywhere);
+    for (size_t i = 0; result == PH_OK && i < s->rows.count; i++) {
+        const struct ph_message_row *row = &s->rows.items[i].row;
+        if (s->rows.items[i].exists && row->has_full_content_octets && !found.is_in_maildrop[i] &&
+            !found.is_unlisted[i]) {
+            ph_store_pop3_metadata_add_at(&plan, &row->mailbox_id, &row->message_id, row->full_content_octets,
+                                          plan.time_us);
+            plan_late_row(s->mailboxes, row, &plan);
+        }
+    }
+    return result == PH_OK && plan.count > 0 ? ph_db_apply(s->mailboxes->db, &plan, err) : result;
 }
 
 /* Rows that were added further apart are two copies that a user made with James. */
@@ -452,6 +496,7 @@ int ph_cluster_settle_write(struct ph_mailboxes *mailboxes, struct ph_unfinished
                  : result;
     result = result == PH_OK ? complete_expunges(&s, err) : result;
     result = result == PH_OK ? list_rows(&s, err) : result;
+    result = result == PH_OK ? restore_maildrop(&s, err) : result;
     result = result == PH_OK ? remove_twins(&s, err) : result;
     result = result == PH_OK ? list_flags(&s, may_wait, err) : result;
     result = result == PH_OK ? find_stale(&s, err) : result;
