@@ -126,18 +126,18 @@ static int ask(struct asking *asking, unsigned count, struct ph_error *err)
     if (result == PH_OK) {
         result = ask_once(asking, count, PH_STMT_CONTENT_GET_SURE, err);
     }
-    if (result == PH_OK) {
-        /* The replica that was to forward a chunk to this datacenter may have stalled. If the others do not answer, it stays missing. */
-        struct ph_error ignored = {0};
-        (void)ask_once(asking, count, PH_STMT_CONTENT_GET_ANYWHERE, &ignored);
-    }
+    /* The replica that was to forward a chunk to this datacenter may have stalled. If the others do not answer, it stays missing. */
+    const bool is_certain = result == PH_OK && ask_once(asking, count, PH_STMT_CONTENT_GET_ANYWHERE,
+                                                        &(struct ph_error){0}) == PH_OK;
     for (unsigned i = 0; i < count && result == PH_OK; i++) {
         if (!asking->has_come[i]) {
             char id[PH_BLOB_ID_TEXT_MAX + 1];
             ph_blob_id_format(&asking->readers[i]->id, id);
-            result = asking->indexes[i] == 0
-                         ? ph_fail(err, PH_ENOTFOUND, "content %s: no such blob", id)
-                         : ph_chunk_fail(err, asking->readers[i], asking->indexes[i], "it is missing");
+            result = asking->indexes[i] == 0 ? ph_fail(err, PH_ENOTFOUND, "content %s: no such blob", id)
+                     : is_certain
+                         ? ph_chunk_fail(err, asking->readers[i], asking->indexes[i], "it is missing")
+                         : ph_fail(err, PH_EUNAVAILABLE,
+                                   "content %s has not arrived completely from another datacenter", id);
         }
     }
     return result;

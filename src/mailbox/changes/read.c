@@ -36,6 +36,8 @@ struct reading {
     size_t new_items;
     bool is_truncated;
     bool has_late; /* an entry became visible among those of the old window */
+    bool
+        is_held; /* the old window is longer than usual, so its floor may have waited for another datacenter */
 };
 
 /* ---- Entries ---- */
@@ -72,6 +74,7 @@ static bool mark_seen(struct reading *reading)
     }
     const bool is_same = digest == reading->from.digest;
     reading->has_late = !is_same;
+    reading->is_held = count > PH_CHANGE_LOG_WINDOW;
     if (!is_same && !ph_change_digest_solve(reading->from.digest, hashes, count, &subset) &&
         reading->from.repeat_us < reading->from.top_us) {
         reading->from.repeat_us = reading->from.top_us;
@@ -181,7 +184,7 @@ static bool may_skip_entries(const struct reading *reading)
     const uint64_t floor_us = reading->to.floor_us;
     return reading->from.id != reading->log->local_lane && ph_db_may_lag(reading->log->mailboxes->db) &&
            floor_us > reading->from.floor_us && floor_us > reading->now.horizon_us &&
-           (reading->has_late || floor_us > reading->from.top_us ||
+           (reading->has_late || reading->is_held || floor_us > reading->from.top_us ||
             floor_us + PH_CHANGE_LAG_US > reading->now_us);
 }
 
@@ -208,7 +211,10 @@ static int read_lane(struct reading *reading, uint32_t id, struct ph_change_lane
         const bool was_everywhere = ph_db_set_everywhere(true);
         result = read_entries(reading, last_us, &(struct ph_error){0});
         (void)ph_db_set_everywhere(was_everywhere);
-        result = result == PH_OK ? PH_OK : read_entries(reading, last_us, err);
+        if (result != PH_OK) {
+            result = read_entries(reading, last_us, err);
+            reading->to.floor_us = from->floor_us; /* so that a later read finds them */
+        }
     }
     if (result != PH_OK) {
         return result;

@@ -132,9 +132,10 @@ static bool take_covered(const struct ph_change_row *row, void *ctx)
     return true;
 }
 
-/* Below a recent floor there may be entries that have not arrived yet. They are fetched if their datacenter responds. */
+/* Below a recent floor there may be entries that have not arrived yet. They are fetched if their datacenter responds.
+ * Otherwise the floor of LANE is lowered, so that a later read finds them. */
 static int read_covered_lane(struct ph_change_log *log, const struct ph_uuid *account,
-                             const struct ph_change_lane *lane, struct covered *covered, struct ph_error *err)
+                             struct ph_change_lane *lane, struct covered *covered, struct ph_error *err)
 {
     struct ph_db *db = log->mailboxes->db;
     const uint64_t recent_us = ph_change_log_now_us(log) - PH_CHANGE_LAG_US;
@@ -146,6 +147,7 @@ static int read_covered_lane(struct ph_change_log *log, const struct ph_uuid *ac
         if (result == PH_OK) {
             return PH_OK;
         }
+        lane->floor_us = recent_us;
     }
     return ph_store_change_log_range(db, account, lane->id, lane->floor_us, lane->top_us, take_covered,
                                      covered, err);
@@ -166,7 +168,7 @@ int ph_change_log_read_covered(struct ph_mailboxes *mailboxes, struct ph_bytes o
     }
     /* The local lane shows which remote changes have been superseded. */
     for (size_t i = 0; has_remote_lane && result == PH_OK && i < position->lane_count; i++) {
-        const struct ph_change_lane *lane = &position->lanes[i];
+        struct ph_change_lane *lane = &out_page->next.lanes[i];
         covered.is_remote = lane->id != log->local_lane;
         result = lane->top_us != 0 ? read_covered_lane(log, &account, lane, &covered, err) : PH_OK;
     }
