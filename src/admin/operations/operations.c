@@ -42,13 +42,13 @@ static int check_empty_arguments(const struct ph_op_declaration *declaration, st
     return PH_OK;
 }
 
-/* A server that was frozen has not seen the renames of that time. If the store does not answer, the command itself reports that. */
-static void refresh_states(const struct ph_admin *admin)
+/* A server that was frozen has not seen the renames of that time. */
+static int refresh_states(const struct ph_admin *admin, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(admin->accounts);
-    if (!ph_db_traits(admin->db)->is_local && !ph_account_states_are_fresh(states)) {
-        (void)!ph_account_states_poll(states, &(struct ph_error){0});
-    }
+    return ph_db_traits(admin->db)->is_local || ph_account_states_are_fresh(states)
+               ? PH_OK
+               : ph_account_states_poll(states, err);
 }
 
 /* A setting that is changed during a rename or a removal would stay with the name. Those commands check for themselves. */
@@ -67,10 +67,10 @@ static int check_settled(const struct ph_op_declaration *declaration, struct ph_
             is_name ? json_string_value(json_object_get(op->request->arguments, row->key)) : NULL;
         struct ph_bytes name;
         if (text != NULL && ph_address_canonical(ph_bytes_str(text), &op->arena, &name, NULL) == PH_OK) {
-            refresh_states(admin);
-            result = ph_interrupted_may_exist(admin)
-                         ? ph_account_check_settled(admin->accounts, name, op->err)
-                         : PH_OK;
+            result = refresh_states(admin, op->err);
+            if (result == PH_OK && ph_interrupted_may_exist(admin)) {
+                result = ph_account_check_settled(admin->accounts, name, op->err);
+            }
         }
     }
     return result;

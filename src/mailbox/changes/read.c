@@ -36,8 +36,7 @@ struct reading {
     size_t new_items;
     bool is_truncated;
     bool has_late; /* an entry became visible among those of the old window */
-    bool
-        is_held; /* the old window is longer than usual, so its floor may have waited for another datacenter */
+    bool is_held;  /* the old window is unusually long: its floor may have waited for another datacenter */
 };
 
 /* ---- Entries ---- */
