@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The commands of this tree. Each is a script in tools/. `make help` lists them.
 
-.PHONY: help run run-cluster check test test-ci test-all test-long test-cluster simulate bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
+.PHONY: help run run-cluster check test test-ci test-all test-long test-cluster simulate coverage mutate bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
 .DEFAULT_GOAL := help
 
 # tools/run-tests installs what its suites need beyond these.
@@ -36,6 +36,12 @@ test-cluster: ## the cluster tests, including the long ones, on two datacenters 
 
 simulate: ## search for faults in a simulated cluster for a minute (ARGS="--seconds 600", "--seed 7", "--help")
 	@tools/install-packages build speed cassandra test && exec tools/simulate $(ARGS)
+
+coverage: ## run the tests of `make test` and `make test-ci`, and report the lines and branches that they reach (ARGS=--help)
+	@tools/install-packages build speed cassandra test fuzz && exec tools/coverage $(ARGS)
+
+mutate: ## change conditions in the code that protects mail, one at a time, and report which changes the tests catch (ARGS=--help)
+	@tools/install-packages build speed cassandra test fuzz && exec tools/mutate $(ARGS)
 
 bench: ## compare a release build with Dovecot, Cyrus and Postfix (ARGS="--quick", "--without-peers", "--million")
 	@tools/install-packages build speed bench && exec tools/run-bench $(ARGS)

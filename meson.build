@@ -82,6 +82,15 @@ if fuzz
   fuzz_link_args += '-fsanitize=fuzzer'
 endif
 
+# All processes of a program count in one mapped file (%m, %c), so a kill or the sandbox loses nothing. Branch counts are
+# differences of counters, so a lost update would look like a branch that was taken.
+coverage_args = []
+if get_option('source_coverage')
+  counting = '-fprofile-instr-generate=' + meson.current_build_dir() / 'profiles/%m%c.profraw'
+  coverage_args = [counting, '-fcoverage-mapping', '-fprofile-update=atomic', '-mllvm', '-runtime-counter-relocation']
+  add_project_link_arguments(counting, language: 'c')
+endif
+
 # Functions that nobody here may call are compile errors: see the file.
 banned = meson.current_source_dir() / 'src/base/banned.h'
 add_project_arguments('-include', banned, language: 'c')
@@ -128,7 +137,7 @@ cmocka = dependency('cmocka', version: '>=1.1.5', required: get_option('tests'))
 with_tests = cmocka.found() and not fuzz
 # Only test code gets this definition, so enabling the Cassandra store in a configured build recompiles no layer.
 test_args = with_cassandra ? ['-DPH_WITH_CASSANDRA'] : []
-if not sanitized and get_option('optimization') == '2'
+if not sanitized and (get_option('optimization') == '2' or get_option('source_coverage'))
   # Test code is a third of the source, and its speed does not matter. Without optimization, gcc reports unset variables falsely.
   test_args += ['-O0', '-U_FORTIFY_SOURCE', cc.get_supported_arguments('-Wno-maybe-uninitialized')]
 endif
@@ -214,7 +223,7 @@ foreach layer : layers
 
   below += needs
   if sources.length() > 0
-    layer_args = layer in busy_layers ? [] : idle_args
+    layer_args = coverage_args + (layer in busy_layers ? [] : idle_args)
     library = static_library('posthouse-' + layer, sources, c_args: layer_args, dependencies: below, build_by_default: true)
     below = [declare_dependency(link_with: library, dependencies: below)]
   endif
@@ -260,7 +269,7 @@ if fuzz
   # The fuzz build is the only one without the Cassandra driver. This proves that the server links without it.
   executable('posthouse', main_source, dependencies: below)
 else
-  posthouse = executable('posthouse', main_source, dependencies: below, link_depends: link_needs, install: true)
+  posthouse = executable('posthouse', main_source, c_args: coverage_args, dependencies: below, link_depends: link_needs, install: true)
   docs_program = executable('posthouse-docs', docs_source, dependencies: below, link_depends: link_needs)
   install_man('man/posthouse.1', 'man/posthouse.yaml.5')
   install_data(

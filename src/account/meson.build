@@ -45,6 +45,7 @@ sources = files(
 needs = [sodium, idn, idn2, unistring, pcre2]
 unit_tests = files(
   'address_test.c',
+  'mapping/james_regex_test.c',
   'name_cache_test.c',
   'records_test.c',
 )

@@ -41,6 +41,7 @@ unit_tests = files(
   'sasl/base64_test.c',
   'sasl/sasl_test.c',
   'sasl/scram_test.c',
+  'support_login_test.c',
   'throttle_test.c',
 )
 contract_tests = files(

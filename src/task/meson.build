@@ -48,6 +48,7 @@ needs = [jansson, openssl]
 unit_tests = files(
   'id_filter_test.c',
   'long_walk_test.c',
+  'repair/long_gone_test.c',
 )
 contract_tests = files(
   'denormalize_contract_test.c',

@@ -55,3 +55,20 @@ def test_doctor_names_the_users_of_an_aliased_domain(server, session):
         command = [*names.prefix(), server.binary, "--config", server.config_path, "--json", "doctor"]
         result = subprocess.run(command, capture_output=True, timeout=600, check=False)
     assert b"a domain alias sends to another domain: 1 (eve@old.example)" in result.stdout, result.stderr
+
+
+def test_a_target_is_removed_in_the_spelling_that_james_stored(server, session):
+    address = f"team@{DOMAIN}"
+    store_mapping(server, session, address, "forward:Far@Example.NET")
+    server.cli("alias", "remove", address, "far@example.net", "--type", "forward")
+    keyspace = server.config["cassandra"]["keyspace"]
+    assert list(session.execute(f"SELECT mapping FROM {keyspace}.rrt WHERE user = 'team' AND domain = %s", [DOMAIN])) == []
+
+
+def test_regex_mappings_that_multiply_addresses_end_as_a_loop(server, session):
+    """They make 2^15 addresses, in a chain that is shorter than the limit on depth."""
+    server.domain_add("many.example")
+    for letter in "ab":
+        store_mapping(server, session, "*@many.example", f"regex:(.{{1,14}})@many.example:${{1}}{letter}@many.example")
+    refused = server.cli("deliver", "x@many.example", stdin=b"Subject: many\r\n\r\ntext\r\n", check=False, timeout=280)
+    assert refused.returncode != 0 and b"loop" in refused.stderr

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from support.cassandra import PATIENCE, Node
-from support.posthouse import ROOT
+from support.posthouse import BINARY
 
-PROGRAMS = ROOT / "build" / "release" / "tests" / "simulation"
+PROGRAMS = BINARY.parent / "tests" / "simulation"
 # Seven tables, each with three ways to date its writes.
 ALL_KINDS = 21
 

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 import pytest
 
 from conftest import USER, Store
-from support.backups import ask, check_recorded_outcomes, generations, tree
+from support.backups import ask, check_recorded_outcomes, generations, rewrite_manifest, tree
 from support.posthouse import BINARY, ROOT
 
 OLD_DAY = "history/2099-01-01.jsonl"  # a day that the server neither writes nor expires
@@ -167,3 +167,10 @@ def test_the_units_are_valid(tmp_path: pathlib.Path) -> None:
     shutil.copy(ROOT / "packaging/posthouse-backup.timer", tmp_path)
     result = subprocess.run(["systemd-analyze", "verify", "--man=no", *tmp_path.iterdir()], capture_output=True, check=True, text=True)
     assert "posthouse-backup" not in result.stderr
+
+
+def test_an_omitted_configuration_file_is_named(offline: Store, directory: pathlib.Path) -> None:
+    generation = generations(directory)[-1]
+    omitted = [{"key": "", "path": "/etc/posthouse/posthouse.yaml", "reason": "Permission denied"}]
+    rewrite_manifest(generation, lambda manifest: manifest.update(omitted=omitted))
+    assert b"posthouse.yaml (configuration): Permission denied" in offline.cli("backup", directory, "--list").stdout

@@ -227,3 +227,11 @@ def test_a_users_rename_names_the_rules_that_end_and_begin(site):
     printed = site.run("user", "rename", ann, moved)
     assert all(line in printed for line in preview["ending"] + preview["beginning"])
     assert site.run("user", "rename", moved, f"anna@{NEW}") == ""
+
+
+def test_domains_that_have_left_their_customers_do_not_become_one(site):
+    [ann], [bob] = customer(site, "a.example", "ann"), customer(site, "b.example", "bob")
+    site.run("domain", "set", "all", "--isolation", "on")
+    give(site, "one", "a.example", "b.example")
+    give(site, "none", "a.example", "b.example")
+    assert "are isolated" in site.refusal("mailbox", "grant", ann, "INBOX", bob, "lr")

@@ -15,7 +15,7 @@ from support.encryption import Key, Marks, refusal, refusing_relay, use_key, wit
 from support.mirror import pair
 from support.portable_backup import backup, generations
 from support.process import until
-from support.store_migration import ALICE, PASSWORD, letter, migrate, store
+from support.store_migration import ALICE, DOMAIN, PASSWORD, letter, migrate, store
 
 
 @pytest.fixture
@@ -173,3 +173,18 @@ def test_an_unencrypted_mirror_of_an_encrypted_primary_warns(stack, key):
     mirror.run("mirror")
     until(lambda: "the primary is encrypted" in mirror.status().get("warning", ""))
     until(lambda: "the primary is encrypted" in mirror.log_text())
+
+
+def test_a_restore_reads_replaced_stores_from_before_and_after_a_rotation(stack, key, other, backups):
+    server = site(stack, key, backups).start()
+    server.domain_add(DOMAIN)
+    server.user_add(ALICE, PASSWORD)
+    backup(server, backups)
+    server.deliver(letter("newer"), ALICE)
+    server.stop()
+    server.cli("restore", backups, "--force")
+    server.cli("key", "rotate", other.path)
+    use_key(server, other)
+    server.cli("key", "retire", key.fingerprint)
+    result = server.cli("--json", "restore", backups, "--force", "--encryption-key", key.path, "--keep-newer-mail")
+    assert b"cannot read" not in result.stderr and json.loads(result.stdout)["newer_mail"]["messages"] == 1

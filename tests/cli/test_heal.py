@@ -453,3 +453,14 @@ def test_a_flipped_bit_in_the_newest_message_is_damage_and_no_torn_write(stack, 
     await_health(server, "degraded")
     check(server, "--repair", "--from", tmp_path)
     assert mail(server) == wanted
+
+
+def test_a_record_whose_last_bytes_were_never_written_is_torn(stack):
+    server = alone(stack, [letter("old"), letter("new", 5000)])
+    server.kill9()
+    path, offset, length = place_of(server, "bodyContent", 1)
+    with open(path, "r+b") as segment:
+        segment.seek(offset)
+        segment.seek(offset + len(segment.read(length).rstrip(b"\0")) - 4)
+        segment.write(bytes(4))
+    assert server.start().events("content-lost")

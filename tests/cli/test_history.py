@@ -70,6 +70,7 @@ def test_lines_of_one_pop3_session(online):
     remote = "%s:%d" % client.sock.getsockname()[:2]
     for number in (1, 2, 3, 1):
         client.retr(number)
+    client.top(3, 0)  # the header alone is not "read"
     client.dele(2)
     client.quit()
     told = [item for item in online.json("history", USER) if item.get("protocol") == "pop3"]

@@ -9,6 +9,7 @@ import http.server
 import json
 import os
 import pwd
+import smtplib
 import socket
 import sqlite3
 import ssl
@@ -20,8 +21,10 @@ import pytest
 
 from support.account import Account
 from support.dns import NameServer
+from support.encryption import refusing_relay
 from support.metrics import metrics_of
 from support.mirror import Machine, check_switch_and_way_back, pair, queue_one, relaying
+from support.preload import shift_date
 from support.process import until
 from support.smtp_sink import Sink
 from support.store_migration import ALICE, DOMAIN, PASSWORD, imap, letter
@@ -528,3 +531,29 @@ def test_a_silent_primary_does_not_delay_the_stop_and_an_empty_copy_is_not_promo
     assert "never completed a pass" in mirror.refusal("mirror", "promote")
     assert "holds no copy" in mirror.refusal("mirror", "promote", "--force")
     mirror.await_exit()
+
+
+def test_a_stopped_mirror_knows_the_time_of_its_last_pass(stack):
+    _, mirror = following(stack)
+    mirror.stop()
+    shift_date(mirror, 1)
+    mirror.run("mirror")
+    mirror.catch_up()
+    mirror.stop()
+    assert mirror.status()["lag_ms"] < 3600 * 1000
+
+
+def test_a_planned_switch_takes_the_history_and_holds_no_queued_mail(stack):
+    settings = refusing_relay(stack)
+    primary, mirror = following(stack, settings, settings)
+    with smtplib.SMTP(*primary.address("submission"), local_hostname="client.example.org", timeout=60) as client:
+        client.login(ALICE, PASSWORD)
+        client.sendmail(ALICE, ["far@example.net"], letter("queued"))
+    history = primary.json("history", ALICE)
+    primary.stop()
+    primary.run("mirror", "handover")
+    result = mirror.json("mirror", "promote", "--planned")
+    for machine in (mirror, primary):
+        machine.await_exit()
+    assert (result["queued"], result["held"]) == (1, 0)
+    assert mirror.start().json("history", ALICE) == history != []

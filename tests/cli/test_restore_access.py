@@ -404,3 +404,31 @@ def test_recovered_mail_is_not_recovered_a_second_time(site):
     for generation in second, third:
         restore(site, "--generation", generation, MAIL)
         assert site.inbox(ANN) == ["once"]
+
+
+def test_newer_mail_does_not_inherit_the_share_of_a_restored_parent(site):
+    site.add(ANN, BOB)
+    site.run("mailbox", "create", BOB, "Plans")
+    site.run("mailbox", "grant", BOB, "Plans", ANN, "lr")
+    backup(site)
+    site.run("mailbox", "revoke", BOB, "Plans", ANN)
+    with Client(site.server.address("imap", "none"), BOB, PASSWORD) as client:
+        for folder in b"Plans.Private", b"Plans2":
+            client.command(b"CREATE " + folder)
+            client.append(folder, b"Subject: in %s\r\n\r\ntext\r\n" % folder)
+    names = sorted(one["mailbox"] for one in restore(site, MAIL)["newer_mail"]["mailboxes"])
+    assert [(name[:10], site.inbox(BOB, name)) for name in names] == [("Plans2", ["in Plans2"]), ("Recovered-", ["in Plans.Private"])]
+
+
+def test_an_import_with_the_uidl_of_an_older_message_is_newer_mail(site):
+    site.add(ANN, BOB)
+    assert site.receive(ANN, "older") == 250
+    backup(site)
+    [older] = site.json("message", "list", ANN)
+    maildir = site.backups / "maildir"
+    (maildir / "cur").mkdir(parents=True)
+    (maildir / "cur/1.host:2,").write_text("Subject: imported\n\ntext\n")
+    (maildir / "dovecot-uidlist").write_text(f"3 V777 N2\n1 P{older['id']} :1.host\n")
+    site.run("import", BOB, maildir)
+    restore(site, MAIL)
+    assert (site.inbox(ANN), site.inbox(BOB)) == (["older"], ["imported"])

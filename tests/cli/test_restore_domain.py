@@ -6,6 +6,7 @@ import contextlib
 import datetime
 import json
 import random
+import re
 import resource
 import subprocess
 
@@ -13,6 +14,7 @@ import pytest
 
 from support import customers
 from support.customers import ANN, BOARD, BOB, INFO, OTHER
+from support.damage import rows
 from support.site import DOMAIN, STRANGER, Site, letter
 
 CY, DEE = f"cy@{DOMAIN}", f"dee@{DOMAIN}"
@@ -122,7 +124,9 @@ def test_a_stolen_account_gets_no_redirect_back(site, selection):
     site.run("sieve", "deactivate", ANN)
     for name in ("evil", "main"):
         site.run("sieve", "delete", ANN, name)
-    assert 'Sieve script "main" restored and activated' in site.run("restore", site.backups / "later", *selection)
+    result = site.server.cli("restore", site.backups / "later", *selection)
+    assert b'Sieve script "main" restored and activated' in result.stdout
+    assert re.findall(rb'the script "(\w+)" sends mail elsewhere', result.stderr) == [b"evil"]
     assert scripts() == {"evil": False, "main": True}
 
 
@@ -211,3 +215,14 @@ def test_full_segments_are_verified_and_read_in_place(site):
                    preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)))
     assert site.inbox(ANN) == ["small"]
     assert {path: path.read_bytes() for path in backup.rglob("*") if path.is_file()} == files
+
+
+def test_a_setting_that_is_refused_is_not_reported_as_restored(site):
+    site.add(ANN)
+    site.server.alias_add(ANN, STRANGER, "forward")
+    site.run("backup", site.backups / "domain")
+    site.run("alias", "remove", ANN, STRANGER, "--type", "forward")
+    site.server.stop()
+    rows(site.server, "CREATE TRIGGER refuse BEFORE INSERT ON rrt BEGIN SELECT RAISE(ABORT, 'no more mappings'); END")
+    result = restore(site, code=65)
+    assert result["settings"] == [] and len(result["problems"]) == 1

@@ -180,3 +180,11 @@ def test_user_leave_accepts_yes(site):
     site.add(ANN)
     site.run("user", "leave", ANN, "--yes")
     assert site.json("user", "show", ANN)["suspended"]
+
+
+def test_the_preview_of_a_rule_leaves_out_what_a_narrower_rule_decides(site):
+    site.add(ANN)
+    site.run("retention", "set", ANN, "60", "--mailbox", "Sent", "--yes")
+    site.server.stop()
+    import_old(site, ANN, "INBOX", "Sent")
+    assert "1 old message " in site.run("retention", "set", ANN, "30", "--dry-run")

@@ -9,6 +9,8 @@ import sqlite3
 import pytest
 
 from support.account import Account
+from support.damage import flip, rows
+from support.encryption import refusing_relay
 from support.smtp_sink import Sink
 from support.store_migration import (
     ALICE,
@@ -198,3 +200,24 @@ def test_a_damaged_source_message_keeps_the_migration_unfinished(stack, source):
         assert b"cannot be read in the source" in result.stderr
     assert migrate(source, target, "--accept-incomplete")["complete"]
     target.start()
+
+
+def test_a_damaged_queued_message_keeps_the_migration_unfinished(stack):
+    source, target = (store(stack, refusing_relay(stack)) for _ in range(2))
+    source.start().domain_add(DOMAIN)
+    source.user_add(ALICE, PASSWORD)
+    source.cli("sendmail", "-f", ALICE, "far@example.net", stdin=letter("queued", 5000))
+    source.stop()
+    [(number, offset, length)] = rows(source, "SELECT segment, offset, length FROM blobs")
+    flip(source.data_dir / "segments" / f"{number:08}.seg", offset + length // 2)
+    assert "queued message not moved" in refusal(source, target)
+    assert target.cli("serve", check=False, timeout=20).returncode == 78
+    assert migrate(source, target, "--accept-incomplete")["complete"]
+
+
+def test_a_site_that_loses_nothing_gets_no_warning(stack, source):
+    source.domain_add("alias.example")
+    source.alias_add("@alias.example", f"@{DOMAIN}")
+    source.stop()
+    target = store(stack)
+    assert b"warning" not in source.cli("store", "migrate", "--to", target.config_path).stderr

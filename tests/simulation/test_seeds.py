@@ -11,13 +11,15 @@ from simulating import known
 from simulating.runs import ROOT, Plan, PlanError
 
 from support import checkers
+from support.posthouse import BINARY
 
 SEEDS = range(1, 1001 if "POSTHOUSE_TEST_LONG" in os.environ else 81)
 PROFILES = ["deferred", "lwt-free", "lwt"]
 
 
 def simulate(*words):
-    return subprocess.run([ROOT / "tools/simulate", "--no-build", *map(str, words)], capture_output=True, text=True, cwd=ROOT, check=False)
+    command = [ROOT / "tools/simulate", "--no-build", "--build", BINARY.parent.name, *map(str, words)]
+    return subprocess.run(command, capture_output=True, text=True, cwd=ROOT, check=False)
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -84,15 +84,15 @@ def meson_task(name: str, needs: list[str], options: list[str], stall_s: int, en
 
 
 def unit_task(kind: str, depth: Depth, node: Node | None) -> Task:
-    """Only the release build uses NODE: two builds would share keyspaces, and the driver is not instrumented."""
+    """Only one build of a run uses NODE: two builds would share keyspaces, and the driver is not instrumented."""
     env = sanitizer_env(kind) | ({"POSTHOUSE_TEST_LONG": "1"} if depth.is_long else {})
     stall_s = 900 if depth.is_long or kind == "arm64" else 300
     if kind == "arm64":
         env["POSTHOUSE_TEST_QEMU"] = "1"
-    if kind != "release" or node is None:
+    if kind not in ("release", "coverage") or node is None:
         return meson_task(f"unit:{kind}", [f"build:{kind}"], ["--num-processes", "2", "--no-suite", "cassandra"], stall_s, env)
     env["POSTHOUSE_TEST_CASSANDRA"] = f"{node.address}:{node.port}"
-    task = meson_task("unit:release", ["build:release", "cassandra:fetch"], ["--num-processes", "3"], stall_s, env)
+    task = meson_task(f"unit:{kind}", [f"build:{kind}", "cassandra:fetch"], ["--num-processes", "3"], stall_s, env)
     task.service = node
     return task
 
@@ -115,7 +115,7 @@ def marks_of(step: Step, depth: Depth) -> list[str]:
 def pytest_task(step: Step, depth: Depth) -> Task:
     task = Task(step.name, [], [] if step.suite == "tools" else [f"build:{step.build}"], read_pytest)
     task.env = sanitizer_env(step.build, task.reports)
-    kind = "release" if step.build in suites.PORTS else step.build
+    kind = step.build if step.build in suites.SANITIZED_BUILDS else "release"
     task.env |= {"POSTHOUSE_BIN": str(BUILD / step.build / "posthouse"), "POSTHOUSE_BUILD": kind}
     if step.part == "encrypted":
         task.env["POSTHOUSE_TEST_ENCRYPTED"] = "1"
@@ -193,7 +193,8 @@ def tasks_of(step: Step, depth: Depth, node: Node | None) -> list[Task]:
             return [unit_task(step.build, depth, node)]
         case "simulated":
             variants = {"POSTHOUSE_TEST_LONG": "1"} if depth.is_long else {}
-            return [meson_task(step.name, ["build:release"], ["--num-processes", "2", "--suite", "simulated"], 300, variants)]
+            options = ["--num-processes", "2", "--suite", "simulated"]
+            return [meson_task(f"simulated:{step.build}", [f"build:{step.build}"], options, 300, variants)]
         case "sqlite":
             return current_sqlite_tasks()
         case "fuzz":
@@ -232,7 +233,7 @@ def make_tasks(steps: list[Step], depth: Depth, node: Node | None) -> list[Task]
             task.step = step.name
             tests.append(task)
     downloads = {"cassandra:fetch": jars, "james:fetch": james.fetch, "s3:fetch": s3.program}
-    preparations = [build_task(step.part) for step in suites.STEPS if step.suite == "build"]
+    preparations = [build_task(step.part) for step in suites.STEPS if step.suite == "build"] + [build_task("coverage")]
     preparations += [Task(name, fetch, [], read_build) for name, fetch in downloads.items()]
     install = [IN_DEBIAN13, "tools/install-packages", "build", "speed", "cassandra", "test"]
     preparations.append(Task("debian13:fetch", install, [], read_build))

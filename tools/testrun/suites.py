@@ -30,6 +30,7 @@ class Step:
     parts: int = 1  # CI divides its files into this many parts, and runs one; must divide SLOTS
     ci_omits: str = ""  # what `--ci` leaves out of it in every turn
     ci_budget_s: int | None = None  # with `--ci`, if that differs; for a step in parts, of the most expensive one
+    is_counted: bool = False  # runs on the coverage build in place of the release build
 
     @property
     def rotates(self) -> bool:
@@ -53,7 +54,7 @@ class Step:
 
     @property
     def build(self) -> str:
-        return self.part if self.part in SANITIZED_BUILDS + PORTS else "release"
+        return self.part if self.part in SANITIZED_BUILDS + PORTS else "coverage" if self.is_counted else "release"
 
 
 # In the order in which they start. Within a tier the longest come first, so that both processors stay busy to the end.
@@ -116,6 +117,8 @@ SUITES = list(dict.fromkeys(step.suite for step in STEPS if step.suite != "build
 KEYSPACE_STEPS = ["unit:release", "cassandra:release"]
 # What `make check` runs, on SQLite and without the tests marked `slow`.
 FAST_STEPS = ["unit:release", "cli:release", "wire:release", "lint:sources", "checks:sources", "tools:sources"]
+# What `make coverage` leaves out. These suites run no product code, count its system calls, or move the binary to other machines.
+UNCOUNTED_SUITES = ["lint", "checks", "tools", "counts", "drills"]
 
 
 def select(tiers: list[str], only: list[str]) -> list[Step]:

@@ -11,6 +11,7 @@
 #include "db/restored.h"
 #include "migrate/store/migration-private.h"
 #include "migrate/store/queued.h"
+#include "migrate/store/standby.h"
 #include "queue/test_queue.h"
 
 static const uint64_t HOUR_US = UINT64_C(3600) * 1000 * 1000;
@@ -244,6 +245,30 @@ static void the_open_store_continues_above_the_skipped_uids(void **state)
     assert_true(message.uid > ph_restored_uids(0));
 }
 
+static void a_copy_remembers_why_it_has_stopped(void **state)
+{
+    struct pair *pair = *state;
+    struct ph_db *db = pair->target.mail.store.db;
+    const struct ph_standby_stop stops[] = {
+        {.reason = {.code = PH_EINVALID, .text = "an earlier state"}, .went_back = true},
+        {.reason = {.code = PH_EINVALID, .text = "another store"}},
+        {.reason = {.code = PH_OK}},
+    };
+    for (size_t i = 0; i < sizeof stops / sizeof stops[0]; i++) {
+        struct ph_standby_stop stored;
+        struct ph_arena arena;
+        struct ph_plan plan;
+        ph_arena_init(&arena, 0);
+        ph_plan_init(&plan, &arena);
+        ph_standby_stop_put(&plan, &stops[i]);
+        assert_int_equal(ph_db_apply(db, &plan, &pair->err), PH_OK);
+        assert_int_equal(ph_standby_stop_get(db, &stored, &pair->err), PH_OK);
+        assert_string_equal(stored.reason.text, stops[i].reason.text);
+        assert_int_equal(stored.went_back, stops[i].went_back);
+        ph_arena_fini(&arena);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -252,7 +277,8 @@ int main(void)
         TEST(the_mail_of_every_server_is_copied),
         TEST(a_final_pass_drops_copies_of_finished_mail_and_ends_copying),
     };
-    const struct CMUnitTest local_tests[] = {TEST(the_open_store_continues_above_the_skipped_uids)};
+    const struct CMUnitTest local_tests[] = {TEST(the_open_store_continues_above_the_skipped_uids),
+                                             TEST(a_copy_remembers_why_it_has_stopped)};
 #undef TEST
     const struct ph_test_engine *sqlite = &ph_test_engines[0];
     engines[0] = engines[1] = sqlite;

@@ -394,12 +394,12 @@ void sim_audit(void)
     sim_history.is_auditing = true;
     try_all_secrets();
     sim_judge_reported();
+    const int64_t resumed = sim_now();
     sim_resume_destinations();
     for (unsigned server = 0; server < 2; server++) {
         (void)sim_admin(server, "queue release --all", NULL);
     }
     await_completion();
-    const int64_t resumed = sim_now();
     sim_pass(SETTLING);
     /* The retry interval grows with a message's age, so mail that was paused for hours has the longest one. */
     if (sim_relay_last_deferral() >= resumed - SIM_MINUTE) {
