@@ -114,7 +114,7 @@ void ph_metadata_forget_mailbox(const struct ph_uuid *mailbox, struct ph_plan *p
 int ph_metadata_copy(struct ph_mailboxes *mailboxes, const struct ph_uuid *from, const struct ph_uuid *to,
                      struct ph_error *err) PH_MUST_USE;
 
-/* Asks messageV3 for what ROW lacks, if it lacks something. PH_ENOTFOUND: the message is gone. */
+/* Asks messageV3 for what ROW lacks, if it lacks something, and then the other datacenters. PH_ENOTFOUND: the message is gone. */
 int ph_message_row_complete(struct ph_mailboxes *mailboxes, struct ph_message_row *row,
                             struct ph_error *err) PH_MUST_USE;
 

@@ -65,6 +65,7 @@ def test_a_target_is_removed_in_the_spelling_that_james_stored(server, session):
     assert list(session.execute(f"SELECT mapping FROM {keyspace}.rrt WHERE user = 'team' AND domain = %s", [DOMAIN])) == []
 
 
+@pytest.mark.long
 def test_regex_mappings_that_multiply_addresses_end_as_a_loop(server, session):
     """They make 2^15 addresses, in a chain that is shorter than the limit on depth."""
     server.domain_add("many.example")

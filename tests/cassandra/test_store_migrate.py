@@ -149,3 +149,17 @@ def test_passes_follow_the_change_logs_and_stop_at_a_restore(make_store):
     source.stop()
     source.cli("schema", "restored", timeout=600)
     assert "the source was restored from a backup" in refusal(source, target)
+
+
+@pytest.mark.long
+def test_an_auto_reply_that_james_stores_keeps_its_unset_fields(make_store):
+    source, target = make_store("lwt", shared_with_james=True), make_store("deferred")
+    for server in (source, target):
+        del server.config["vault"]
+        server.write_config()
+    source.domain_add(DOMAIN)
+    source.user_add(ALICE, PASSWORD)
+    source.cli("vacation", "set", ALICE, stdin=b"Back on Monday.")
+    wanted = source.cli("--json", "vacation", "show", ALICE).stdout
+    assert migrate(source, target)["complete"]
+    assert b"Back on Monday." in wanted and target.cli("--json", "vacation", "show", ALICE).stdout == wanted

@@ -187,6 +187,45 @@ def test_the_primary_gives_a_name_to_another_person_during_a_pass(stack, tmp_pat
     assert last == ["second"]
 
 
+def test_a_share_with_the_next_holder_of_a_name_does_not_arrive_with_the_mail(stack, tmp_path):
+    primary, mirror, relay, _ = machines(stack)
+    with imap(primary, BOB) as client:
+        client.command(b"CREATE Private")
+        client.append(b"Private", letter("private"))
+    primary.cli("mailbox", "grant", BOB, "Private", "anyone", "p")  # so that the mirror asks for the whole mailbox
+    requests = itertools.count(1)
+
+    def change_once(kind):
+        if kind == SNAPSHOT and next(requests) == 1:
+            remove_and_add(primary)
+            primary.cli("mailbox", "grant", BOB, "Private", ALICE, "lr")
+
+    for state in [*states_of_a_pass(mirror, relay, tmp_path, change_once), mirror.data_dir]:
+        server, _ = promoted(stack, state)
+        assert mail_of(server, ALICE, PASSWORD) in (None, FIRST_MAIL)
+        last = mail_of(server, ALICE, SECOND_PASSWORD)
+        server.stop()
+    assert last == ["private", "second"]
+
+
+def test_a_primary_that_keeps_removing_users_is_copied(stack):
+    primary, mirror, relay, _ = machines(stack)
+    leavers = (f"leaver{number}@{DOMAIN}" for number in itertools.count())
+    requests = itertools.count()
+
+    def remove_one(kind):
+        if kind == TABLE and next(requests) % 8 == 0 and not mirror.events("mirror-pass"):
+            primary.user_add(user := next(leavers), PASSWORD)
+            primary.user_remove(user)
+
+    rename(primary)
+    relay.before = remove_one
+    mirror.run("mirror")
+    until(lambda: mirror.events("mirror-pass") or "error" in mirror.status())
+    assert mirror.events("mirror-pass"), mirror.status()
+    mirror.stop()
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("change", [rename, rename_and_add, remove_and_add, move_and_recreate])
 def test_a_copy_that_a_release_left_half_written_is_settled(stack, tmp_path, change):

@@ -8,15 +8,35 @@
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/maildrop/listing.h"
+#include "mailbox/message/summary.h"
 #include "mailbox/news.h"
 #include "store/message/id.h"
 #include "store/message/message.h"
+
+/* Read repair copies only the columns that were read. A search for unused content can thus leave a row with only its content ids
+ * in a datacenter that the delivery has not reached. */
+static int complete_from_other_datacenters(struct ph_db *db, struct ph_message_row *row, struct ph_error *err)
+{
+    struct ph_message_row whole;
+    const bool was_everywhere = ph_db_set_everywhere(true);
+    const int result = ph_store_imap_uid_get(db, &row->message_id, &row->mailbox_id, &whole, err);
+    (void)ph_db_set_everywhere(was_everywhere);
+    if (result != PH_OK) {
+        return result;
+    }
+    ph_message_row_merge(row, &whole);
+    return ph_message_row_is_complete(row) ? PH_OK
+                                           : ph_fail(err, PH_ENOTFOUND, "messageV3: no such message id");
+}
 
 int ph_message_row_complete(struct ph_mailboxes *mailboxes, struct ph_message_row *row, struct ph_error *err)
 {
     int result = PH_OK;
     if (!ph_message_row_is_complete(row)) {
         result = ph_store_message_complete(mailboxes->db, row, err);
+    }
+    if (result == PH_ENOTFOUND && ph_db_may_lag(mailboxes->db) && row->has_header_content) {
+        result = complete_from_other_datacenters(mailboxes->db, row, err);
     }
     if (result == PH_OK && !ph_message_row_is_complete(row)) {
         char text[PH_UUID_TEXT_LEN + 1];
