@@ -187,6 +187,23 @@ def test_the_primary_gives_a_name_to_another_person_during_a_pass(stack, tmp_pat
     assert last == ["second"]
 
 
+def test_a_deleted_mailbox_follows_its_renamed_owner_until_its_mail_is_copied(stack, tmp_path):
+    primary, mirror, relay, _ = machines(stack)
+    with imap(primary) as client:
+        client.select(b"Work")
+        client.command(b"MOVE 1 INBOX")
+        client.command(b"CLOSE")
+        client.command(b"DELETE Work")
+    rename(primary)
+    Account(primary, ALICIA, PASSWORD).deliver(letter("later"))
+    for state in states_of_a_pass(mirror, relay, tmp_path):
+        server, _ = promoted(stack, state)
+        owners = {item["user"] for item in server.json("user", "list")} - {BOB}
+        assert sum(len(server.json("message", "list", user, "--mailbox", box["name"]))
+                   for user in owners for box in server.json("mailbox", "list", user)) >= 3
+        server.stop()
+
+
 def test_a_share_with_the_next_holder_of_a_name_does_not_arrive_with_the_mail(stack, tmp_path):
     primary, mirror, relay, _ = machines(stack)
     with imap(primary, BOB) as client:

@@ -11,8 +11,8 @@ from testrun.task import LOGS, Result, Task
 class Journal:
     """A task counts as the same if its command and environment are. The sources may have changed: fixing them is the reason to resume."""
 
-    def __init__(self) -> None:
-        self.path = LOGS / "passed.json"
+    def __init__(self, name: str = "passed.json") -> None:
+        self.path = LOGS / name
         self.lock = threading.Lock()
         self.passed = json.loads(self.path.read_text(encoding="utf-8")) if self.path.exists() else {}
 

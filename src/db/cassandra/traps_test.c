@@ -337,8 +337,8 @@ static uint64_t mono_us(void *ctx)
 static void a_truth_without_a_place_is_taken_back_with_its_content(void **state)
 {
     (void)state;
-    struct leap leap = {0};
-    const struct ph_clock clock = {leaping_us, mono_us, &leap};
+    static struct leap leap; /* the store outlives this function */
+    static const struct ph_clock clock = {leaping_us, mono_us, &leap};
     begin(PH_CASSANDRA_DEFERRED, false);
     options.clock = &clock;
     open_db();
