@@ -51,3 +51,17 @@ def test_each_file_gets_a_turn_before_any_gets_a_second():
     seconds = {"a::one": 1, "a::two": 2, "a::three": 3, "b::one": 5}
     chosen = trials.choose([{"test": name, "seconds": value} for name, value in seconds.items()], 7)
     assert [test["test"] for test in chosen] == ["a::one", "b::one", "a::two"]
+
+
+def test_an_unknown_area_is_refused():
+    ran = subprocess.run([counts.ROOT / "tools/coverage", "--uncovered", "remvoal"], capture_output=True, text=True, check=False)
+    assert ran.returncode == 2 and "remvoal is no file or folder" in ran.stderr
+
+
+@pytest.mark.parametrize(("subject", "error"), [("base/no_such_test", "is no program"), ("tests/test_none.py", "could not run")])
+def test_a_test_that_cannot_run_is_an_error(monkeypatch, tmp_path, subject, error):
+    monkeypatch.setattr(trials, "TREE", tmp_path)
+    monkeypatch.setattr(trials, "programs", lambda: {"base/buf_test": {}})
+    monkeypatch.setattr(trials.reach, "RECORDS", tmp_path)
+    with pytest.raises(ValueError, match=error):
+        trials.record_reach(subject, 1)

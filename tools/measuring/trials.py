@@ -63,20 +63,28 @@ def run_program(name: str, env: dict[str, str], seconds: float | None) -> bool:
     return run(programs()[name]["cmd"], programs()[name]["env"] | env, seconds)[0] == 0
 
 
-def record_program(name: str) -> None:
+def record_program(name: str) -> bool:
     probe = reach.Probe(name.replace("/", "-"))
-    probe.record(name, run_program(name, {"POSTHOUSE_REACHED": str(probe.path)}, 900))
+    probe.record(name, has_passed := run_program(name, {"POSTHOUSE_REACHED": str(probe.path)}, 900))
+    return has_passed
 
 
 def record_reach(subject: str, jobs: int) -> None:
-    """Runs the tests of SUBJECT with no change turned on."""
+    """Runs the tests of SUBJECT with no change turned on, and prints those that fail. Raises ValueError if none could run."""
     reach.RECORDS.mkdir(exist_ok=True)
     if subject.startswith("tests/"):
         options = ["-m", "not peer and not thorough", f"--numprocesses={jobs}"] if subject in SUITES else []
-        print(run([*PYTEST, "-p", "measuring.reach", "--timeout=300", *options, subject], {}, None)[1][-2000:].strip(), flush=True)
-    else:
-        with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-            list(pool.map(record_program, [name for name in programs() if subject in ("programs", name)]))
+        status, output = run([*PYTEST, "-p", "measuring.reach", "--timeout=300", *options, subject], {}, None)
+        print(output[-2000:].strip(), flush=True)
+        if status not in (0, 1):  # 1: some tests failed
+            raise ValueError(f"pytest could not run {subject}")
+        return
+    if not (names := [name for name in programs() if subject in ("programs", name)]):
+        raise ValueError(f"{subject} does not start with tests/, and is no program of `meson test --list` that runs without Cassandra")
+    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        for name, has_passed in zip(names, pool.map(record_program, names), strict=True):
+            if not has_passed:
+                print(f"FAILED {name}", flush=True)
 
 
 def first_failure(tests: list[dict[str, Any]], env: dict[str, str]) -> str | None:
