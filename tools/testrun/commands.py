@@ -29,7 +29,7 @@ MARKS = {
     "compatibility:release": "not peer", "compatibility:peers": "peer",
     "cluster:founding": "founding", "cluster:release": "not founding",
     "cli:debian13": "not peer", "wire:debian13": "not peer",
-    "wire:encrypted": "not unencrypted",
+    "cassandra:encrypted": "founding",
 }  # fmt: skip
 # What `--ci` adds to a command. The table of suites says what each omits.
 CI_ARGUMENTS = {"build:release": ["ci"], "unit:release": ["--no-suite", "unit"], "lint:sources": ["--new"]}
@@ -108,7 +108,7 @@ def cargo_task() -> Task:
 def marks_of(step: Step, depth: Depth) -> list[str]:
     if step.build in suites.SANITIZED_BUILDS:
         return [] if depth.is_thorough else [step.build]
-    marks = [MARKS[step.name]] if step.name in MARKS else []
+    marks = ([MARKS[step.name]] if step.name in MARKS else []) + (["not unencrypted"] if step.part == "encrypted" else [])
     return marks + ([] if depth.is_thorough else ["not thorough"]) + (["not slow"] if depth.is_fast else [])
 
 
@@ -180,8 +180,8 @@ def fuzz_tasks() -> list[Task]:
 
 
 def tasks_of(step: Step, depth: Depth, node: Node | None) -> list[Task]:
-    if step.build in suites.PORTS:
-        depth = Depth()  # the long tests vary inputs, not the system, and run on the release build
+    if step.build in suites.PORTS or step.part == "encrypted":
+        depth = Depth()  # the long tests vary inputs, not the system or the cipher, and run in the other steps
     if single := {"unit:driver": cargo_task, "checks:debian13": package_names_task}.get(step.name):
         return [single()]
     match step.suite:
