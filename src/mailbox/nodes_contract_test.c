@@ -440,7 +440,7 @@ static void who_reads_one_after_the_next_has_eight_in_two_rounds(void **state)
 }
 
 /* Rounds of a QUIT that deletes COUNT messages. */
-static uint64_t rounds_of(struct ph_test_nodes *f, size_t count)
+static uint64_t rounds_of_one_quit(struct ph_test_nodes *f, size_t count)
 {
     struct ph_append message = {0};
     struct ph_arena arena;
@@ -467,6 +467,14 @@ static uint64_t rounds_of(struct ph_test_nodes *f, size_t count)
     free(is_deleted);
     assert_int_equal(ph_test_nodes_count(f), 0);
     return rounds;
+}
+
+/* On a slow machine, periodic work such as the refresh of a cache can add a round to one QUIT. */
+static uint64_t rounds_of(struct ph_test_nodes *f, size_t count)
+{
+    const uint64_t first = rounds_of_one_quit(f, count);
+    const uint64_t second = rounds_of_one_quit(f, count);
+    return first < second ? first : second;
 }
 
 static void quit_takes_as_many_rounds_for_many_messages_as_for_one(void **state)

@@ -218,10 +218,7 @@ def test_restarts_under_load_lose_nothing(online):
     online.user_add("reader@example.org", PASSWORD)
     for _ in range(30):
         online.cli("deliver", "reader@example.org", stdin=b"Subject: x\n\ny\n")
-    # Ports that stay the same over the restarts.
-    for listener, event in zip(online.config["listeners"], online.events("listening")):
-        listener["address"] = event["address"]
-    online.write_config()
+    online.restart_on_fixed_ports()
     load = Load(online)
     load.ports = {name: online.address(name) for name in ("smtp", "imap", "pop3")}
     for thread in load.threads:

@@ -200,9 +200,9 @@ def test_fail2ban_finds_the_real_address(form, tmp_path):
               "x\nlevel=info event=login protocol=imap remote=192.0.2.66:1 user=x result=denied", "192.0.2.66", "\\" + "\x01" * 600]
     with office({"failures": 8, "trusted_networks": ["127.0.0.1"]}) as server:
         # The test's server reads its ports from a kv log, so the JSON server reuses the ports.
+        server.restart_on_fixed_ports()
+        server.addresses = {protocol: server.address(protocol, "none") for protocol in PROTOCOLS}
         server.stop()
-        for listener in server.config["listeners"][:len(PROTOCOLS)]:
-            listener["address"] = "{}:{}".format(*server.addresses[listener["protocol"]])
         server.config["log"] = {"format": form}
         server.write_config()
         if form == "json":

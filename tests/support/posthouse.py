@@ -21,6 +21,7 @@ import time
 import yaml
 
 from support import certificates
+from support.cassandra import free_ports
 from support.process import WITH_US, end
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -111,6 +112,15 @@ class Server:
             assert time.monotonic() < deadline, f"the server is not ready after {START_SECONDS} s\n{self.log_text()}"
             time.sleep(0.01)
         return self
+
+    def restart_on_fixed_ports(self):
+        """Moves the TCP listeners to ports that the kernel gives to no other process while the server is down."""
+        self.stop()
+        listeners = [one for one in self.config["listeners"] if not one["address"].startswith("unix:")]
+        for listener, port in zip(listeners, free_ports(len(listeners)), strict=True):
+            listener["address"] = f"{self.host}:{port}"
+        self.write_config()
+        self.start()
 
     def stop(self):
         """SIGTERM, and all that an orderly end promises."""
