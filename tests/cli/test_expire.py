@@ -92,3 +92,13 @@ def test_as_a_task(online, tmp_path):
     assert (result["users"], result["messages"], result["expired"]) == (1, 1, 1)
     # Whoever misses a message learns what deleted it.
     assert [(one["event"], one["protocol"]) for one in online.json("history", USER)] == [("stored", "admin"), ("deleted", "expire")]
+
+
+def test_more_old_messages_than_one_batch_all_go(offline, tmp_path):
+    offline.add_alice()
+    letters = (f"From a@example.net Mon Jan  1 00:00:00 2024\nSubject: {number}\n\nbody\n\n" for number in range(450))
+    (tmp_path / "old.mbox").write_text("".join(letters))
+    offline.cli("import", USER, tmp_path / "old.mbox", "--format", "mbox", "--mailbox", "INBOX")
+    offline.deliver(b"Subject: young\r\n\r\nbody\r\n", USER)
+    assert listed(offline.json("expire", USER, "--age", "30")) == [(USER, "INBOX", 450)]
+    assert counts(offline) == {"INBOX": 1}

@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+from support.preload import move_to
 from support.site import DOMAIN, Site
 
 ANN, ANNA, BOB, CY, DEE = (f"{name}@{DOMAIN}" for name in ("ann", "anna", "bob", "cy", "dee"))
@@ -51,3 +52,40 @@ def test_a_bounce_reaches_only_the_account_that_sent_the_message(site):
     replies = [bounce(ANN, "former", -60), bounce(ANN, "own", 5), bounce(BOB, "renamed", -60), bounce(CY, "plain", -60)]
     assert replies == ["550", "250", "250", "250"]
     assert [site.inbox(user) for user in (ANN, DEE, CY)] == [["own"], ["renamed"], ["plain"]]
+
+
+def bounce_of(site, address, body, protocol="smtp"):
+    return site.send("", [address], f"From: <daemon@example.net>\r\nSubject: failure\r\n\r\n{body}".encode(), protocol=protocol)[:3]
+
+
+def test_a_bounce_is_refused_only_if_its_date_shows_the_former_holder():
+    with contextlib.ExitStack() as stack:
+        site = Site(stack, protocols=("smtp", "lmtp"))
+        site.add(ANN, BOB, CY)
+        former = f"Date: {email.utils.formatdate(time.time() - 60)}\r\n"
+        for user in (ANN, BOB):
+            site.server.user_remove(user)
+        site.add(ANN)
+        site.server.alias_add(BOB, CY)
+        assert [bounce_of(site, ANN, former, "lmtp"), bounce_of(site, BOB, former)] == ["550", "550"]
+        filler = ("x" * 98 + "\r\n") * 1400
+        assert [bounce_of(site, ANN, body) for body in ("", "No date\r\n", "Date: some day\r\n", filler + former)] == ["250"] * 4
+        move_to(site.server, 31)
+        assert bounce_of(site, ANN, former) == "250"
+
+
+@pytest.mark.parametrize("is_added_again", [False, True])
+def test_a_redirect_to_a_removed_domain_does_not_reach_its_next_customer(site, is_added_again):
+    desk = "desk@rival.example"
+    site.server.domain_add("rival.example")
+    site.add(ANN, BOB)
+    site.server.alias_add(desk, BOB)
+    site.put_script(ANN, f'redirect "{desk}";')
+    site.run("domain", "remove", "rival.example", "--yes")
+    if is_added_again:
+        site.server.domain_add("rival.example")
+        site.add("zoe@rival.example")
+        site.server.alias_add(desk, "zoe@rival.example")
+    assert site.receive(ANN, "private") == 250
+    site.flush()
+    assert (site.inbox(ANN), site.relay.received) == ((["private"], []) if is_added_again else ([], [(desk, "private")]))

@@ -557,3 +557,33 @@ def test_a_planned_switch_takes_the_history_and_holds_no_queued_mail(stack):
         machine.await_exit()
     assert (result["queued"], result["held"]) == (1, 0)
     assert mirror.start().json("history", ALICE) == history != []
+
+
+def test_promotion_installs_the_global_scripts(stack, tmp_path):
+    scripts = tmp_path / "global"
+    scripts.mkdir()
+    for name in ("missing.sieve", "same.sieve"):
+        (scripts / name).write_text("keep;\n")
+    settings = {"sieve": {"global_directory": str(scripts)}}
+    primary, mirror = following(stack, settings, settings)
+    until(lambda: mirror.events("mirror-pass"))
+    mirror.stop()
+    primary.stop()
+    (scripts / "missing.sieve").unlink()
+    result = mirror.json("mirror", "promote")
+    assert (result["installed"], result["different"]) == ([str(scripts / "missing.sieve")], [])
+    assert (scripts / "missing.sieve").read_text() == "keep;\n"
+
+
+def test_a_mirror_keeps_no_expired_history(stack):
+    primary, mirror = following(stack)
+    today = sorted((primary.data_dir / "history").iterdir())[-1]
+    primary.stop()
+    mirror.stop()
+    for machine, name in ((primary, "2001-01-01.jsonl"), (mirror, "2001-01-02.jsonl")):
+        (machine.data_dir / "history").mkdir(exist_ok=True)
+        (machine.data_dir / "history" / name).write_text("{}\n")
+    primary.run("mirror", "handover")
+    mirror.json("mirror", "promote", "--planned")
+    primary.await_exit()
+    assert [path.name for path in (mirror.data_dir / "history").iterdir() if path.name <= today.name] == [today.name]

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from support.certificates import Authority
+from support.preload import move_to
 from support.process import until
 from support.queue_admin import cancel, draft, envelope, send, submission_of
 from support.release import CAROL, account, imap, jmap, queued, recover, release, start_site, subjects
@@ -45,6 +46,12 @@ def schedule(server, sender, recipient, seconds=3600):
     with jmap(server, sender) as client:
         return send(client, draft(client, letter("delayed").replace(ALICE.encode(), sender.encode())),
                     envelope=envelope(sender, [recipient], HOLDFOR=str(seconds)))["id"]
+
+
+def send_delayed(server):
+    server.cli("queue", "release", "--all")
+    move_to(server, 1)
+    until(lambda: queued(server) == [])
 
 
 def reuse_carol(server):
@@ -236,3 +243,60 @@ def test_revocations_are_listed_after_a_rename_on_the_new_primary(pair):
     target.cli("mailbox", "grant", BOB, "INBOX", ALICE, "lr")
     assert sorted(changes(recover(target, source.data_dir))) == [f"app password phone of {CAROL2}: revoked",
                                                                  f"share Board of {BOB} with {CAROL2}: revoked"]
+
+
+def test_released_restrictions_and_a_suspended_domain_are_named(pair):
+    source, target = pair
+    for domain in ("one.example", "two.example", "three.example"):
+        source.domain_add(domain)
+    source.cli("domain", "suspend", "one.example")
+    source.cli("domain", "set", "three.example", "--customer", "acme")
+    source.cli("user", "suspend", BOB)
+    hold = json.loads(source.cli("--json", "hold", "add", ALICE, "--reason", "a lawsuit").stdout)["id"]
+    migrate(source, target)
+    source.cli("domain", "resume", "one.example")
+    source.cli("domain", "suspend", "two.example")
+    source.cli("domain", "set", "three.example", "--customer", "none", "--force")
+    source.cli("user", "resume", BOB)
+    source.cli("hold", "remove", ALICE, hold)
+    source.cli("user", "set", CAROL, "--protocols", "imap")
+    source.user_add(DAVE, PASSWORD)
+    source.cli("user", "suspend", DAVE)
+    fail_over(source, target)
+    assert changes(recover(target, source.data_dir)) >= {
+        "domain one.example: resumed",
+        "domain two.example: SUSPENDED; repeat `domain suspend` now",
+        "domain three.example: left the customer acme",
+        f"user {BOB}: resumed",
+        f"legal hold on {ALICE}: removed",
+        f"login limits of {CAROL}: added",
+        f"user {DAVE}: SUSPENDED; it has no account here yet",
+    }
+
+
+def test_a_user_who_was_removed_here_gets_nothing_back(pair):
+    source, target = pair
+    source.cli("user", "passwd", CAROL, "--password-stdin", stdin=b"another-long-password\n")
+    schedule(source, BOB, CAROL)
+    source.cli("user", "suspend", CAROL)
+    fail_over(source, target)
+    target.user_remove(CAROL)
+    target.user_add(CAROL, PASSWORD)
+    result = recover(target, source.data_dir)
+    assert len(result["queued"]) == 1 and not [one for one in changes(result) if CAROL in one]
+    assert recover(target, source.data_dir)["queued"] == []
+    send_delayed(target)
+    assert (account(target, CAROL).count(), account(target, BOB).count()) == (0, 1), "only a bounce"
+
+
+def test_queued_mail_follows_a_user_who_was_renamed_twice(pair):
+    source, target = pair
+    source.cli("user", "rename", CAROL, CAROL2)
+    schedule(source, BOB, f"carol+tag@{DOMAIN}")
+    schedule(source, BOB, CAROL2)
+    source.cli("user", "rename", CAROL2, DAVE, "--no-alias")
+    fail_over(source, target)
+    target.user_add(CAROL2, PASSWORD)
+    assert len(recover(target, source.data_dir)["queued"]) == 2
+    send_delayed(target)
+    assert [subjects(target, b"INBOX", user) for user in (CAROL, CAROL2)] == [["delayed"] * 2, []]

@@ -226,3 +226,102 @@ def test_a_setting_that_is_refused_is_not_reported_as_restored(site):
     rows(site.server, "CREATE TRIGGER refuse BEFORE INSERT ON rrt BEGIN SELECT RAISE(ABORT, 'no more mappings'); END")
     result = restore(site, code=65)
     assert result["settings"] == [] and len(result["problems"]) == 1
+
+
+def test_nothing_of_another_domain_comes_back(site):
+    zoe, desk = f"zoe@{OTHER}", f"desk@{OTHER}"
+    site.server.domain_add(OTHER)
+    site.add(ANN, zoe)
+    site.server.alias_add(desk, zoe)
+    site.server.alias_add(INFO, desk)
+    site.run("sender", "block", "pest.example", "--user", zoe)
+    for owner, other in ((ANN, zoe), (zoe, ANN)):
+        site.run("mailbox", "grant", owner, "INBOX", other, "lr")
+    site.run("backup", site.backups / "domain")
+    site.run("alias", "remove", INFO, desk)
+    site.run("alias", "remove", desk, zoe)
+    site.run("sender", "remove", "pest.example", "--user", zoe)
+    site.run("user", "remove", ANN)
+
+    reasons = skipped(restore(site))
+    assert site.json("alias", "list") == site.json("sender", "list", "--all") == []
+    assert [site.json("user", "show", user)["access_to"] for user in (ANN, zoe)] == [[], []]
+    assert "none of its targets" in reasons[INFO, f"alias to {desk}"]
+    assert "within a restored domain" in reasons[ANN, f"share of INBOX with {zoe} (lr)"]
+    assert any(f"INBOX of {zoe}" in text for _, text in reasons)
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_a_share_with_a_group_does_not_come_back_without_its_exception(site, is_replaced):
+    def sees(user):
+        return any("Plans" in line for line in customers.imap(site, user, 'LIST "" "*"'))
+
+    site.add(ANN, BOB, CY)
+    for member in (BOB, CY):
+        site.server.alias_add(BOARD, member, "group")
+    site.run("mailbox", "create", ANN, "Plans")
+    site.run("mailbox", "grant", ANN, "Plans", f"group={BOARD}", "lr")
+    site.run("mailbox", "grant", "--", ANN, "Plans", f"-{BOB}", "lr")
+    assert (sees(BOB), sees(CY)) == (False, True)
+    site.run("backup", site.backups / "domain")
+    site.run("user", "remove", ANN)
+    if is_replaced:
+        site.run("user", "suspend", BOB)
+    reasons = skipped(restore(site))
+    if is_replaced:
+        site.run("user", "resume", BOB)
+        assert "negative right" in reasons[ANN, f"share of Plans with group={BOARD} (lr)"]
+    assert (sees(BOB), sees(CY)) == (False, not is_replaced)
+
+
+def test_a_group_with_a_new_member_gets_its_former_ones_back(site):
+    site.add(ANN, BOB, CY)
+    for member in (ANN, BOB):
+        site.server.alias_add(BOARD, member, "group")
+    site.server.alias_add(INFO, ANN, "group")
+    site.run("backup", site.backups / "domain")
+    for group, member in ((BOARD, BOB), (INFO, ANN)):
+        site.server.alias_add(group, CY, "group")
+        site.run("alias", "remove", "--type", "group", group, member)
+    restore(site)
+    assert (targets(site, BOARD), targets(site, INFO)) == ([ANN, BOB, CY], [CY])
+
+
+def test_a_target_that_is_gone_takes_its_subaddresses_and_the_kept_copy_with_it(site):
+    site.add(ANN, BOB)
+    mappings = [(INFO, f"bob+info@{DOMAIN}", "alias"), (ANN, BOB, "forward"), (ANN, ANN, "forward")]
+    for mapping in mappings:
+        site.server.alias_add(*mapping)
+    site.run("backup", site.backups / "domain")
+    for item in reversed(mappings):
+        site.server.cli("alias", "remove", "--type", item[2], *item[:2], check=False)
+    site.run("user", "remove", BOB)
+    site.add(BOB)
+    assert site.json("alias", "list") == []
+    reasons = skipped(restore(site, code=65))
+    assert site.json("alias", "list") == [] and "no longer exists" in reasons[INFO, f"alias to bob+info@{DOMAIN}"]
+
+
+def test_a_rule_that_named_a_removed_user_gives_the_next_holder_nothing(site):
+    site.add(ANN, BOB)
+    site.server.alias_add(BOARD, ANN, "group")
+    site.run("poster", "add", BOARD, BOB)
+    site.run("user", "remove", BOB)
+    site.add(BOB)
+    site.run("backup", site.backups / "domain")
+    site.run("alias", "remove", "--type", "group", BOARD, ANN)
+    site.server.cli("poster", "remove", BOARD, BOB, check=False)
+    restore(site)
+    assert [item["state"] for item in site.json("poster", "list")] == ["removed"]
+    assert site.send(BOB, [BOARD], letter("minutes", BOB)).startswith("550") and site.receive(BOARD) == 550
+
+
+def test_a_script_that_still_exists_is_not_reported_as_left_out(site):
+    site.add(ANN)
+    for name in ("first", "second"):
+        site.server.cli("sieve", "put", ANN, name, stdin=b'redirect "home@example.net";')
+    site.run("backup", site.backups / "domain")
+    site.run("user", "suspend", ANN)
+    site.run("sieve", "delete", ANN, "first")
+    assert [text for _, text in skipped(restore(site))] == ['Sieve script "first", which sends mail elsewhere']
+    assert "has no user" in site.refusal("restore", site.backups / "domain", "--user", BOB)

@@ -9,6 +9,7 @@ from conftest import Store
 
 from support import logins, support_login
 from support.logins import DENIED, OK
+from support.preload import shift_date
 from support.sign_in import Console, enrol
 from support.site import is_closed
 from support.sso import Tab
@@ -116,3 +117,16 @@ def test_the_api(server):
     status, made = send("mail", "example.org", "POST", path, body)
     assert (status, send("read", "example.org", "GET", path)) == (200, (200, [made]))
     assert [send("helpdesk", "example.org", "DELETE", f"{path}/{helper}")[0] for _ in range(2)] == [200, 404]
+
+
+def test_grants_are_listed_by_their_end_and_go_with_their_administrator(offline):
+    offline.domain_add("example.org")
+    pairs = [add_pair(offline, name) for name in ("first", "second", "third")]
+    for (user, helper), duration in zip(pairs, ("2h", "3h", "1h"), strict=True):
+        grant(offline, user, helper, "--for", duration)
+    assert [one["user"] for one in offline.json("support", "list")] == [pairs[2][0], pairs[0][0], pairs[1][0]]
+    offline.user_remove(pairs[0][1])
+    assert add_pair(offline, "first-help")[0] == pairs[0][1]
+    assert [one["user"] for one in offline.json("support", "list")] == [pairs[2][0], pairs[1][0]]
+    shift_date(offline, 1)
+    assert offline.json("support", "list") == []

@@ -99,6 +99,25 @@ def test_a_directory_that_the_server_can_replace_is_written_as_its_user(server):
     assert "can change or delete" in str(findings(server))
 
 
+@pytest.mark.parametrize("way", ["group", "everyone", "link", "relative link", "link in a sticky directory", "link of root"])
+def test_every_way_to_replace_the_directory_is_noticed(server, directory, way):
+    parent, link = directory.with_name("parent"), directory.with_name("link")
+    parent.mkdir()
+    os.chown(parent, 0, NOBODY.pw_gid)
+    parent.chmod({"everyone": 0o757, "link in a sticky directory": 0o755, "link of root": 0o755}.get(way, 0o775))
+    (parent / "backups").mkdir()
+    give_away(parent / "backups")
+    link.symlink_to(parent.name if way == "relative link" else parent)
+    if way in ("link in a sticky directory", "link of root"):
+        directory.parent.chmod(0o1777)
+        os.lchown(link, 0 if way == "link of root" else NOBODY.pw_uid, 0)
+    if way == "everyone":
+        os.chown(parent, 0, 0)
+    result = server.cli("backup", (link if "link" in way else parent) / "backups", check=False)
+    assert (b"can change the backups" in result.stderr) == (way != "link of root"), result.stderr
+    assert owners(parent / "backups") == {0 if way == "link of root" else NOBODY.pw_uid}
+
+
 def test_links_of_the_servers_user_are_not_followed(server, directory):
     private = directory.with_name("private")
     private.mkdir(mode=0o700)
