@@ -252,8 +252,10 @@ def test_a_deletion_that_is_killed_is_repeated(cluster, session, accounts):
     assert states.count((True, False)) > 2
 
 
-def test_no_mailbox_is_deleted_while_the_link_is_down(cluster, accounts):
+def test_no_mailbox_is_deleted_while_the_link_is_down(cluster, session, accounts):
     here, _ = accounts
+    with only_arrive(cluster, session):  # the server's driver does not know that the keyspace has reached the second datacenter
+        here.server.restart()
     here.server.cli("mailbox", "create", here.user, "Tea")
     cluster.cut()
     assert here.server.cli("mailbox", "delete", here.user, "Tea", check=False).returncode == os.EX_UNAVAILABLE

@@ -94,9 +94,15 @@ fn route_of_factors(factors: &HashMap<String, usize>, local: &str) -> Route {
     }
 }
 
+/// The session's copy of the replication can be a minute old, but a datacenter joins the cluster before it gets replicas.
+/// So the copy is used only if it names every datacenter.
 fn route(cluster: &ClusterState, keyspace: Option<&str>, local: &str) -> Route {
+    let names_all = |factors: &HashMap<String, usize>| {
+        let mut names = cluster.get_nodes_info().iter().filter_map(|node| node.datacenter.as_ref());
+        names.all(|name| factors.get(name).is_some_and(|factor| *factor > 0))
+    };
     match keyspace.and_then(|name| cluster.get_keyspace(name)).map(|keyspace| &keyspace.strategy) {
-        Some(Strategy::NetworkTopologyStrategy { datacenter_repfactors }) => {
+        Some(Strategy::NetworkTopologyStrategy { datacenter_repfactors }) if names_all(datacenter_repfactors) => {
             route_of_factors(datacenter_repfactors, local)
         }
         _ if cluster.get_nodes_info().iter().all(|node| node.datacenter.as_deref() == Some(local)) => {
