@@ -19,10 +19,14 @@
 #include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 #include "net/pool.h"
+#include "store/cluster/pop3_floor.h"
 #include "store/message/id.h"
 #include "store/message/state.h"
 
 enum { PASSES_MAX = 16, SIDE_BY_SIDE = 32, SECOND_LOOK_US = 500 * 1000 };
+
+/* Each copy waits for its UID and MODSEQ, and the plan of a new message expires after as little as half of PH_POP3_LATE_MS. */
+enum { BUILDING_MAX_MS = PH_POP3_LATE_MS / 6 };
 
 /* One of the ids. */
 struct crossing {
@@ -97,6 +101,7 @@ struct adding {
     size_t indexes[SIDE_BY_SIDE];
     int results[SIDE_BY_SIDE];
     size_t count;
+    uint64_t begun_ms; /* monotonic; when the first plan was begun */
 };
 
 static int build_copy(struct transferring *t, struct adding *adding, size_t index, struct ph_error *err)
@@ -109,6 +114,7 @@ static int build_copy(struct transferring *t, struct adding *adding, size_t inde
         t->all[index].is_over = result == PH_ENOTFOUND;
         return t->all[index].is_over ? PH_OK : result;
     }
+    adding->begun_ms = adding->count == 0 ? ph_mono_ms(mailboxes->clock) : adding->begun_ms;
     struct ph_plan *plan = &adding->plans[adding->count];
     const struct ph_message_kept kept = ph_rights_kept(transfer->to_rights, &source->kept);
     const struct ph_usage usage = {1, source->row.full_content_octets};
@@ -206,7 +212,9 @@ static int add_missing(struct transferring *t, struct ph_error *err)
         } else {
             result = build_copy(t, adding, i, err);
         }
-        if (result == PH_OK && adding->count == SIDE_BY_SIDE) {
+        const bool is_due =
+            adding->count > 0 && ph_mono_ms(transfer->mailboxes->clock) - adding->begun_ms > BUILDING_MAX_MS;
+        if (result == PH_OK && (adding->count == SIDE_BY_SIDE || is_due)) {
             result = add(t, adding, true, err);
         }
     }
