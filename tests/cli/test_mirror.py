@@ -577,8 +577,8 @@ def test_promotion_installs_the_global_scripts(stack, tmp_path):
 
 def test_a_mirror_keeps_no_expired_history(stack):
     primary, mirror = following(stack)
+    primary.stop()  # writes the history
     today = sorted((primary.data_dir / "history").iterdir())[-1]
-    primary.stop()
     mirror.stop()
     for machine, name in ((primary, "2001-01-01.jsonl"), (mirror, "2001-01-02.jsonl")):
         (machine.data_dir / "history").mkdir(exist_ok=True)
