@@ -439,8 +439,20 @@ static void who_reads_one_after_the_next_has_eight_in_two_rounds(void **state)
     ph_test_maildrop_quit(drop, NULL);
 }
 
+/* A timer renews the maildrop lock, so a renewal is no cost of a command. */
+static uint64_t rounds_without_renewals(struct ph_db *db)
+{
+    uint64_t rounds = 0;
+    for (enum ph_stmt stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
+        struct ph_stmt_stats stats;
+        ph_db_stats(db, stmt, &stats);
+        rounds += stmt == PH_STMT_MAILDROP_NODE_PUT ? 0 : stats.rounds;
+    }
+    return rounds;
+}
+
 /* Rounds of a QUIT that deletes COUNT messages. */
-static uint64_t rounds_of_one_quit(struct ph_test_nodes *f, size_t count)
+static uint64_t rounds_of(struct ph_test_nodes *f, size_t count)
 {
     struct ph_append message = {0};
     struct ph_arena arena;
@@ -461,20 +473,12 @@ static uint64_t rounds_of_one_quit(struct ph_test_nodes *f, size_t count)
     assert_int_equal(drop->count, count);
     bool *is_deleted = calloc(count, sizeof *is_deleted);
     memset(is_deleted, 1, count);
-    uint64_t before = ph_db_rounds(f->mail.store.db);
+    uint64_t before = rounds_without_renewals(f->mail.store.db);
     ph_test_maildrop_quit(drop, is_deleted);
-    uint64_t rounds = ph_db_rounds(f->mail.store.db) - before;
+    uint64_t rounds = rounds_without_renewals(f->mail.store.db) - before;
     free(is_deleted);
     assert_int_equal(ph_test_nodes_count(f), 0);
     return rounds;
-}
-
-/* On a slow machine, periodic work such as the refresh of a cache can add a round to one QUIT. */
-static uint64_t rounds_of(struct ph_test_nodes *f, size_t count)
-{
-    const uint64_t first = rounds_of_one_quit(f, count);
-    const uint64_t second = rounds_of_one_quit(f, count);
-    return first < second ? first : second;
 }
 
 static void quit_takes_as_many_rounds_for_many_messages_as_for_one(void **state)

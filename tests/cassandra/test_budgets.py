@@ -43,6 +43,7 @@ def figures(server):
     statements = status["statements"].values()
     return types.SimpleNamespace(
         log=log,
+        lock_rounds=status["statements"].get("MAILDROP_NODE_PUT", {"rounds": 0})["rounds"],
         names={name: one["count"] for name, one in status["statements"].items()},
         count=sum(one["count"] for one in statements),
         conditional=sum(one["conditional"] for one in statements), rounds=status["rounds"] - polls)  # fmt: skip
@@ -71,6 +72,7 @@ class Costs:
         after = self.settled()
         cost.count = (after.count - before.count) / times
         cost.rounds = (after.rounds - before.rounds) / times
+        cost.lock_rounds = (after.lock_rounds - before.lock_rounds) / times
         cost.conditional = (after.conditional - before.conditional) / times
         cost.log = {name: (count - before.log.get(name, 0)) / times for name, count in after.log.items() if count > before.log.get(name, 0)}
         cost.names = {name: (count - before.names.get(name, 0)) / times for name, count in after.names.items()
@@ -213,7 +215,8 @@ def test_rounds_of_quit_do_not_grow_with_what_was_deleted(variant, owner, costs,
     with costs.of() as cost:
         client.quit()
     # A long entry of the change log is written before the listings, which go in atomic batches of their own.
-    assert cost.rounds <= QUIT_ROUNDS[variant.profile] + (count > 1000 and bool(cost.log)), cost.names
+    # QUIT takes no lock, but a timer can renew the session's lock at any moment.
+    assert cost.rounds - cost.lock_rounds <= QUIT_ROUNDS[variant.profile] + (count > 1000 and bool(cost.log)), cost.names
     if variant.profile != "lwt":
         assert cost.conditional == 0
     assert owner.count() == 0

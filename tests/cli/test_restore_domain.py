@@ -293,8 +293,8 @@ def test_a_target_that_is_gone_takes_its_subaddresses_and_the_kept_copy_with_it(
     for mapping in mappings:
         site.server.alias_add(*mapping)
     site.run("backup", site.backups / "domain")
-    for item in reversed(mappings):
-        site.server.cli("alias", "remove", "--type", item[2], *item[:2], check=False)
+    for item in mappings:
+        site.run("alias", "remove", "--type", item[2], *item[:2])
     site.run("user", "remove", BOB)
     site.add(BOB)
     assert site.json("alias", "list") == []
@@ -310,7 +310,8 @@ def test_a_rule_that_named_a_removed_user_gives_the_next_holder_nothing(site):
     site.add(BOB)
     site.run("backup", site.backups / "domain")
     site.run("alias", "remove", "--type", "group", BOARD, ANN)
-    site.server.cli("poster", "remove", BOARD, BOB, check=False)
+    site.run("poster", "remove", BOARD, BOB)
+    assert site.json("poster", "list") == []
     restore(site)
     assert [item["state"] for item in site.json("poster", "list")] == ["removed"]
     assert site.send(BOB, [BOARD], letter("minutes", BOB)).startswith("550") and site.receive(BOARD) == 550

@@ -113,7 +113,7 @@ def test_every_way_to_replace_the_directory_is_noticed(server, directory, way):
         os.lchown(link, 0 if way == "link of root" else NOBODY.pw_uid, 0)
     if way == "everyone":
         os.chown(parent, 0, 0)
-    result = server.cli("backup", (link if "link" in way else parent) / "backups", check=False)
+    result = server.cli("backup", (link if "link" in way else parent) / "backups")
     assert (b"can change the backups" in result.stderr) == (way != "link of root"), result.stderr
     assert owners(parent / "backups") == {0 if way == "link of root" else NOBODY.pw_uid}
 

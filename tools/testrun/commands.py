@@ -29,7 +29,7 @@ MARKS = {
     "compatibility:release": "not peer", "compatibility:peers": "peer",
     "cluster:founding": "founding", "cluster:release": "not founding",
     "cli:debian13": "not peer", "wire:debian13": "not peer",
-    "cassandra:encrypted": "founding",
+    "cassandra:encrypted": "founding", "cluster:encrypted": "founding",
 }  # fmt: skip
 # What `--ci` adds to a command. The table of suites says what each omits.
 CI_ARGUMENTS = {"build:release": ["ci"], "unit:release": ["--no-suite", "unit"], "lint:sources": ["--new"]}
@@ -180,7 +180,7 @@ def fuzz_tasks() -> list[Task]:
 
 
 def tasks_of(step: Step, depth: Depth, node: Node | None) -> list[Task]:
-    if step.build in suites.PORTS or step.part == "encrypted":
+    if step.build in suites.PORTS or (step.part == "encrypted" and step.suite != "wire"):
         depth = Depth()  # the long tests vary inputs, not the system or the cipher, and run in the other steps
     if single := {"unit:driver": cargo_task, "checks:debian13": package_names_task}.get(step.name):
         return [single()]

@@ -101,6 +101,7 @@ STEPS = [
     Step("cassandra:encrypted", "all", 260),
     Step("outbound:encrypted", "all", 220, "peers"),
     Step("wire:encrypted", "all", 200),
+    Step("cluster:encrypted", "all", 160),
     Step("faults:encrypted", "all", 160),
     Step("migration:encrypted", "all", 130, "peers"),
     Step("recovery:encrypted", "all", 60),
