@@ -219,7 +219,7 @@ static struct record parse(struct ph_bytes text)
     return (struct record){n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7]};
 }
 
-/* *OUT_RECORD is all zero if there is none. */
+/* *OUT_RECORD is all zero if there is none, or if it is damaged. The next save replaces a damaged one. */
 static int read_record(struct ph_db *db, struct record *out_record, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
@@ -228,7 +228,7 @@ static int read_record(struct ph_db *db, struct record *out_record, struct ph_er
     result = result == PH_OK ? ph_rows_next(rows, err) : result;
     *out_record = result == 1 && ph_row_bytes(rows, 1, &text) ? parse(text) : (struct record){0};
     ph_rows_end(&rows);
-    return result < 0 ? result : PH_OK;
+    return result < 0 && result != PH_ECORRUPT ? result : PH_OK;
 }
 
 static int save(struct ph_date_guard *guard, const struct record *r, struct ph_error *err)

@@ -148,6 +148,7 @@ def test_export_and_import_are_recorded(store, tmp_path):
     assert "import put" in {one["operation"] for one in records(store, "--user", "bob@example.org")}
 
 
+@pytest.mark.unencrypted
 def test_expired_records_are_removed(offline):
     offline.domain_add("example.org")
     with database(offline) as db:

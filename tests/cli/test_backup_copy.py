@@ -35,6 +35,7 @@ def source(stack, tmp_path):
     return server
 
 
+@pytest.mark.unencrypted
 def test_a_partial_backup_restores_as_a_whole_and_says_so(stack, source, tmp_path):
     assert backup(source, tmp_path, *CHOICE)["copied"] == 2
     wanted = Account(source, ALICE, PASSWORD).uidl()

@@ -111,6 +111,7 @@ def test_an_incomplete_backup_removes_nothing(offline: Store, directory: pathlib
     assert len(generations(directory)) == 4
 
 
+@pytest.mark.unencrypted
 def test_omissions_are_named(offline: Store) -> None:
     offline.add_alice()
     spool, scripts, path = (offline.directory / name for name in ("spool", "scripts", "backups"))
@@ -145,6 +146,7 @@ def test_the_command_reads_what_the_server_cannot(online: Store, tmp_path: pathl
     assert str(online.config_path) in by_server
 
 
+@pytest.mark.unencrypted
 def test_monitoring(online: Store) -> None:
     def findings() -> str:
         report = json.loads(online.cli("--json", "doctor", check=False).stdout)

@@ -81,6 +81,7 @@ def test_every_table_kind_and_derived_id_has_a_decision():
 
 
 @pytest.mark.asan
+@pytest.mark.unencrypted
 def test_a_domain_has_all_its_rows_and_nothing_of_others(site, make_site):
     customers.furnish(site, DOMAIN)
     site.send_by_jmap(ANN, ANN, [ANN], b"Subject: sent\r\n\r\nText\r\n")
@@ -115,6 +116,7 @@ def test_a_domain_has_all_its_rows_and_nothing_of_others(site, make_site):
     assert customers.state(restored) == before and len(restored.json("deleted", "list", ANN)) == 1 and restored.queue() == []
 
 
+@pytest.mark.unencrypted
 def test_a_user_has_nothing_of_a_colleague(site):
     customers.furnish(site, DOMAIN)
     shared = f"Other Users.{ANN.replace('.', '_')}.{marker(ANN)}"

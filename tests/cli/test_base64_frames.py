@@ -42,6 +42,7 @@ def add_account(server: Server) -> Account:
 
 
 @pytest.mark.asan
+@pytest.mark.unencrypted
 def test_a_new_store_keeps_attachments_decoded_and_checked(tmp_path):
     with Server() as server:
         account = add_account(server)
@@ -77,6 +78,7 @@ def test_finalizing_a_missing_store_fails():
         assert not (server.data_dir / "posthouse.db").exists()
 
 
+@pytest.mark.unencrypted
 def test_an_older_store_keeps_its_format_until_it_is_finalized():
     with Server() as server:
         account = add_account(server)

@@ -123,6 +123,7 @@ SUMMARY = "SELECT messageId, mailboxId, envelope, bodystructure FROM messageIdTa
     [f"UPDATE messageIdTable SET internalDate = 1, envelope = NULL WHERE messageId = {FIRST}"],
     [f"DELETE FROM imapUidTable WHERE messageId = {FIRST}", f"DELETE FROM pop3metadata WHERE messageId = {FIRST}"],
 ])
+@pytest.mark.unencrypted
 def test_what_imap_lists_of_a_message_comes_back_with_its_row(filled, damage):
     before = rows(filled, SUMMARY)
     assert all(None not in row for row in before)

@@ -10,6 +10,7 @@ import time
 import pytest
 
 from support.damage import change, rows
+from support.posthouse import IS_ENCRYPTED
 from support.problems import assert_cleared, assert_reported
 
 from conftest import SETTINGS, USER, Store
@@ -38,6 +39,9 @@ def kinds(store, *options):
 
 
 def saved(store, pattern="*"):
+    if IS_ENCRYPTED:
+        paths = sorted(store.data_dir.glob(f"lost/*/{pattern}.encrypted"))
+        return [store.cli("message", "decrypt", stdin=path.read_bytes()).stdout for path in paths]
     return [path.read_bytes() for path in sorted(store.data_dir.glob(f"lost/*/{pattern}"))]
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from conftest import SETTINGS, Store
 from support.dns import NameServer
-from support.posthouse import BINARY
+from support.posthouse import BINARY, IS_ENCRYPTED
 
 GOOD = {
     ("mx.example.org", "A"): ["192.0.2.25"],
@@ -48,7 +48,7 @@ def test_a_server_that_runs(online, names):
     assert set(wrong) <= {"configuration", "certificates", "disk", "clock", "server"}, wrong
     assert not any("mx.example.org" in what for what in wrong.get("certificates", [])
                    if "does not chain to a CA" not in what), wrong
-    assert list(notes) == ["configuration", "dns"]
+    assert list(notes) == ["configuration", *["encryption"] * IS_ENCRYPTED, "dns"]
     # Without sending, these are no problems.
     assert len(notes["dns"]) == 3
     assert all(word in note for word, note in zip(("postmaster@", "MTA-STS", "SRV"), notes["dns"], strict=True))

@@ -46,6 +46,7 @@ def index_entries(site):
 
 @pytest.mark.asan
 @pytest.mark.parametrize("is_running", [True, False])
+@pytest.mark.unencrypted
 def test_purged_mail_leaves_every_file_and_enters_no_new_backup(is_running):
     with serving() as site:
         server, old, new = site.server, site.server.directory / "backups/old", site.server.directory / "backups/new"
@@ -77,6 +78,7 @@ def test_purged_mail_leaves_every_file_and_enters_no_new_backup(is_running):
         server.cli("check", "--full")
 
 
+@pytest.mark.unencrypted
 def test_the_vault_and_shared_content_stay():
     with serving(rounds=1) as site:
         shared = markers.Marked()
@@ -89,6 +91,7 @@ def test_the_vault_and_shared_content_stay():
         assert markers.parts(markers.search([("mail", site.cy.fetch()[-1])], [shared])) == markers.PARTS
 
 
+@pytest.mark.unencrypted
 def test_deleted_queued_mail_is_erased():
     with serving(rounds=1, outbound={"mode": "relay", "relay_host": f"127.0.0.1:{free_ports(1)[0]}", "relay_tls": "none"}) as site:
         mail = markers.Marked()
@@ -165,6 +168,7 @@ def test_the_manual_lists_the_free_text_that_encryption_and_erasure_leave(tmp_pa
         assert "display names" in line and "reasons" in line
 
 
+@pytest.mark.unencrypted
 def test_files_that_may_be_the_only_copy_need_force():
     with serving(rounds=1) as site:
         server = site.server
@@ -186,6 +190,7 @@ def test_files_that_may_be_the_only_copy_need_force():
         site.assert_erased(server.data_dir)
 
 
+@pytest.mark.unencrypted
 def test_held_mail_stays_even_with_force():
     with serving(rounds=1) as site:
         server = site.server
@@ -201,6 +206,7 @@ def test_held_mail_stays_even_with_force():
             site.assert_found(markers.in_directory(server.data_dir / name, site.kept))
 
 
+@pytest.mark.unencrypted
 def test_an_expired_upload_is_erased(tmp_path):
     with serving(rounds=1) as site:
         upload = markers.Marked()
@@ -222,6 +228,7 @@ def test_an_index_that_is_turned_off_is_removed():
         assert not list(site.server.data_dir.glob("text-index.db*"))
 
 
+@pytest.mark.unencrypted
 def test_a_damaged_segment_is_reported_until_its_message_is_deleted():
     with serving(rounds=2) as site:
         server = site.server
@@ -254,6 +261,7 @@ def test_a_damaged_database_is_not_touched():
         assert path.read_bytes()[page_bytes : 2 * page_bytes] == content[page_bytes : 2 * page_bytes]
 
 
+@pytest.mark.unencrypted
 def test_a_damaged_index_is_replaced_and_not_wiped():
     with serving(rounds=2) as site:
         entries = index_entries(site)
@@ -286,6 +294,7 @@ def test_a_database_that_cannot_be_wiped_does_not_stop_the_rest():
         assert b"last complete erasure: never" in server.cli("erase", "--dry-run").stderr
 
 
+@pytest.mark.unencrypted
 def test_a_reader_delays_the_erasure_visibly_but_not_deliveries_or_a_stop():
     with serving(rounds=2) as site, contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as reader:
         server = site.server
@@ -308,6 +317,7 @@ def test_a_reader_delays_the_erasure_visibly_but_not_deliveries_or_a_stop():
         site.assert_erased(server.data_dir)
 
 
+@pytest.mark.unencrypted
 def test_a_backup_through_a_copy_repeats_the_erasure():
     with serving(rounds=5) as site:
         server, directory = site.server, site.server.directory / "backup"
@@ -323,6 +333,7 @@ def test_a_backup_through_a_copy_repeats_the_erasure():
         server.cli("backup", directory, "--verify")
 
 
+@pytest.mark.unencrypted
 def test_a_mirror_erases_on_request_and_by_its_own_deadline():
     with contextlib.ExitStack() as stack:
         primary, standby = mirror.pair(stack, SETTINGS, SETTINGS)
@@ -354,6 +365,7 @@ def test_the_deadline_is_on_from_level_2(level, days):
         assert answer(server, "check-config")["erasure.deadline_days"] == str(days)
 
 
+@pytest.mark.unencrypted
 def test_health_reports_a_missed_deadline():
     def status(server):
         findings = json.loads(server.cli("--json", "health", check=False).stdout)

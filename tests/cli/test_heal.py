@@ -131,6 +131,7 @@ def test_the_scrub_reads_all_content_and_damage_stays_in_health_until_the_messag
     await_health(server, "healthy")
 
 
+@pytest.mark.unencrypted
 def test_an_interrupted_scrub_continues_and_the_next_one_starts_again(stack):
     server = alone(stack, [attachment("first", 100_000), attachment("second", 100_000)])
     server.stop()
@@ -328,6 +329,7 @@ def test_the_mirror_scrubs_and_replaces_a_missing_segment(stack):
     assert mail(mirror) == mail(primary)
 
 
+@pytest.mark.unencrypted
 def test_the_primary_shows_damage_that_its_mirror_cannot_heal_and_refuses_other_content(stack):
     primary, mirror = following(stack, [letter("one"), letter("two")])
     [(first, text), (second, other)] = mail(primary)

@@ -8,6 +8,7 @@ import sqlite3
 import pytest
 
 from support import logins
+from support.encryption import stored_version
 from support.mirror import pair
 from support.site import DOMAIN, PASSWORD, Site
 
@@ -58,7 +59,7 @@ def test_earlier_tokens_stay_invalid(stack):
     site.run("backup", site.backups / "after", "--user", BOB)
     site.server.stop()
     site.run("restore", site.backups / "before", "--force", "--keep-revocations")
-    assert schema_version(site.server) == 10
+    assert schema_version(site.server) == stored_version(10)
     site.server.start()
     assert (logs_in(BOB, time + 1), logs_in(BOB, time)) == (True, False)
 
@@ -95,7 +96,7 @@ def test_a_mirror_keeps_a_lockdown(stack):
     primary.cli("user", "lockdown", ANN)
     mirror.run("mirror")
     mirror.catch_up()
-    assert schema_version(mirror) == 10
+    assert schema_version(mirror) == stored_version(10)
     assert mirror.json("user", "show", ANN)["credentials_valid_after"] == primary.json("user", "show", ANN)["credentials_valid_after"]
 
 
@@ -105,6 +106,7 @@ def test_a_mirror_keeps_a_lockdown(stack):
     ("policy set all outside-forwarding allow", "policy set all outside-forwarding deny", 9),
     ("user lockdown USER --dry-run", "user lockdown USER", 10),
 ])
+@pytest.mark.unencrypted
 def test_a_guard_locks_out_the_releases_that_ignore_it(stack, harmless, guard, version):
     server = stack.enter_context(contextlib.closing(Store({"oidc": {"issuer": "https://id.example.org", "audiences": ["mail"]}})))
     server.domain_add(DOMAIN)
@@ -115,6 +117,7 @@ def test_a_guard_locks_out_the_releases_that_ignore_it(stack, harmless, guard, v
     assert schema_version(server) == version
 
 
+@pytest.mark.unencrypted
 def test_a_guard_works_during_an_upgrade_and_finalizing_locks_out(stack):
     server = stack.enter_context(contextlib.closing(Store()))
     server.domain_add(DOMAIN)

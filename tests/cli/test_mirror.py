@@ -25,6 +25,7 @@ from support.encryption import refusing_relay
 from support.metrics import metrics_of
 from support.mirror import Machine, check_switch_and_way_back, pair, queue_one, relaying
 from support.preload import shift_date
+from support.posthouse import IS_ENCRYPTED
 from support.process import until
 from support.smtp_sink import Sink
 from support.store_migration import ALICE, DOMAIN, PASSWORD, imap, letter
@@ -140,7 +141,10 @@ def test_it_follows_through_restarts_and_refuses_changes(stack):
     assert len(primary.json("audit", "--operation", "mirror read")) == 2  # one for each start
     assert primary.events("http") == []
     site = json.loads((mirror.data_dir / "site.json").read_text())
-    assert base64.b64decode(site["files"][0]["content"]) == primary.config_path.read_bytes()
+    if IS_ENCRYPTED:
+        assert list(site) == ["encrypted"]
+    else:
+        assert base64.b64decode(site["files"][0]["content"]) == primary.config_path.read_bytes()
     for _ in ("running", "stopped"):
         assert "run the command on the primary" in mirror.refusal("domain", "add", "example.net")
         refusal = mirror.refusal("search", "--since", "1d", "--delete", "--yes")
@@ -218,6 +222,7 @@ def test_promotion_installs_only_missing_files_that_its_own_configuration_names(
     mirror.start()
 
 
+@pytest.mark.unencrypted
 def test_a_key_that_only_root_can_read_is_copied_and_an_unreadable_file_is_named(stack):
     """Without root, the server's own key is readable, and the rest is the same."""
     primary, mirror = pair(stack)
@@ -252,6 +257,7 @@ def identity_of(server):
 
 
 @pytest.mark.peer
+@pytest.mark.unencrypted
 def test_a_switch_can_be_canceled_and_interrupted_and_sends_the_queue_once(stack, tmp_path):
     sink = stack.enter_context(contextlib.closing(Sink("-r", "RCPT")))
     settings = relaying(sink.address)

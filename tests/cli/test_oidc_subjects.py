@@ -27,6 +27,7 @@ def test_subjects(people, check):
     check(people)
 
 
+@pytest.mark.unencrypted
 def test_bindings_without_an_index(people):
     def rename_subjects(names):
         people.server.stop()

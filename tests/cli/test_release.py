@@ -85,6 +85,7 @@ def test_a_jmap_state_of_a_mailbox_that_both_sides_created_is_refused(stack, sou
             client.call("Email/changes", sinceState=state)
 
 
+@pytest.mark.unencrypted
 def test_a_release_that_was_interrupted_before_its_last_step_is_repeated(stack, source):
     target = store(stack)
     migrate(source, target)

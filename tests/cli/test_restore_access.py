@@ -281,6 +281,7 @@ def test_without_the_replaced_store_the_restore_says_that_it_cannot_know(site, r
     assert (works(site, ANN), tokens(site)) == (True, ["ci"])
 
 
+@pytest.mark.unencrypted
 def test_a_hold_that_the_store_refuses_is_not_claimed(site):
     site.add(ANN)
     site.server.stop()

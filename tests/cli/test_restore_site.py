@@ -55,6 +55,7 @@ def attributes(store: Store) -> dict[pathlib.Path, tuple[int, int, int]]:
     return {path: (path.stat().st_mode, path.stat().st_uid, path.stat().st_gid) for path in paths}
 
 
+@pytest.mark.unencrypted
 def test_a_bare_machine(offline: Store, backup: pathlib.Path) -> None:
     before, history = attributes(offline), tree(offline.data_dir / "history")
     wipe(offline)
@@ -68,6 +69,7 @@ def test_a_bare_machine(offline: Store, backup: pathlib.Path) -> None:
     assert_serves(offline)
 
 
+@pytest.mark.unencrypted
 def test_force_replaces_a_new_installation_and_deletes_nothing(offline: Store, backup: pathlib.Path) -> None:
     wipe(offline)
     listener = "{protocol: lmtp, address: '127.0.0.1:0', tls: none}"
@@ -168,6 +170,7 @@ def test_the_store_can_be_restored_without_damaged_extras(offline: Store, backup
     assert_serves(offline)
 
 
+@pytest.mark.unencrypted
 def test_paths_and_modes_are_not_trusted(offline: Store, backup: pathlib.Path) -> None:
     [generation] = generations(backup)
     site = json.loads((generation / "site.json").read_text())
@@ -191,6 +194,7 @@ def test_paths_and_modes_are_not_trusted(offline: Store, backup: pathlib.Path) -
 
 
 @pytest.mark.peer
+@pytest.mark.unencrypted
 def test_the_restic_recipe(offline: Store, backup: pathlib.Path, tmp_path: pathlib.Path) -> None:
     section = (ROOT / "docs/tasks/backup.md").read_text().split("## Off-site copies")[1].split("\n## ")[0]
     (tmp_path / "password").write_text("secret\n")

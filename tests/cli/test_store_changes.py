@@ -121,6 +121,7 @@ def test_offline_commands_are_recorded(source, target):
     assert requests < 10
 
 
+@pytest.mark.unencrypted
 def test_only_new_audit_records_are_sent(source, target):
     migrate(source, target)
     execute(target, "DELETE FROM auditLog")

@@ -9,6 +9,8 @@ from cassandra import OperationTimedOut, ReadFailure, ReadTimeout, Unavailable
 from history import ACKNOWLEDGED
 from history_checker import Violation
 
+from support.posthouse import IS_ENCRYPTED
+
 ATTEMPTS = 8  # of a read that all replicas must answer, on a busy machine
 # Without one of these a row cannot be shown.
 TRUTH_COLUMNS = ["uid", "modseq", "internaldate", "bodystartoctet", "fullcontentoctets", "headercontent", "bodycontent"]
@@ -152,5 +154,7 @@ def read_all_replicas(session, keyspace):
 
 def paxos_rows_of(session, keyspace):
     """Rows of system.paxos, on the node of the session, that belong to tables of the keyspace."""
-    ids = {row.id for row in session.execute("SELECT id FROM system_schema.tables WHERE keyspace_name = %s", (keyspace,))}
+    found = session.execute("SELECT id, table_name FROM system_schema.tables WHERE keyspace_name = %s", (keyspace,))
+    # `schema create` agrees on the data key of an encrypted keyspace with a conditional insert.
+    ids = {row.id for row in found if not (IS_ENCRYPTED and row.table_name == "settings")}
     return sum(row.cf_id in ids for row in session.execute("SELECT cf_id FROM system.paxos"))

@@ -65,6 +65,7 @@ def finish(site):
     site.assert_erased(site.server.data_dir)
 
 
+@pytest.mark.unencrypted
 def test_a_kill_during_an_erasure_loses_nothing():
     # Without the vault, the load's deletions give every erasure work.
     with Server({**SMALL_SEGMENTS, "vault": {"days": 0}}) as server:
@@ -90,6 +91,7 @@ def test_a_kill_during_an_erasure_loses_nothing():
         finish(site)
 
 
+@pytest.mark.unencrypted
 def test_a_power_loss_during_an_erasure_loses_nothing():
     with WatchedServer(SMALL_SEGMENTS) as server:
         site = Site(server)
@@ -128,6 +130,7 @@ def test_a_power_loss_during_an_erasure_loses_nothing():
 
 
 @pytest.mark.parametrize("reserve_bytes", [4 << 20, 1 << 20])
+@pytest.mark.unencrypted
 def test_a_full_disk_is_erased_with_the_reserve_or_says_why_not(reserve_bytes):
     store = {**markers.UNCOMPRESSED, "reserve_bytes": reserve_bytes, "compact_percent": 1}
     with contextlib.ExitStack() as stack:

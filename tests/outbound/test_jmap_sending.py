@@ -196,6 +196,7 @@ def sortable_id(days_ago):
     return (ticks | 1 << 60).to_bytes(8, "big") + bytes.fromhex("8000000000000001")
 
 
+@pytest.mark.unencrypted
 def test_old_submissions_expire(sender, jmap):
     email = draft(jmap, letter(to=CAROL))
     send(jmap, email)

@@ -9,6 +9,7 @@ import pytest
 from sending import USER, letter, submit
 
 from support.damage import change, flip, rows
+from support.encryption import stored_version
 from support.metrics import metrics_of
 from support.outbound_ledger import queued, wait_until_sent
 from support.posthouse import Server
@@ -29,7 +30,7 @@ def stopped(make_sender, sink):
     """A stopped server with three deferred messages in a store that is not finalized, and a relay that now accepts mail."""
     server = make_sender(relay=sink.address)
     server.stop()
-    rows(server, "PRAGMA user_version = 5")
+    rows(server, f"PRAGMA user_version = {stored_version(5)}")
     server.start()
     for subject in SUBJECTS:
         submit(server, ["bob@example.net"], letter(subject))
@@ -52,6 +53,7 @@ def schema_version(server):
     return rows(server, "PRAGMA user_version")[0][0]
 
 
+@pytest.mark.unencrypted
 def test_queued_content_is_referenced_until_it_is_sent(stopped, sink):
     assert findings(stopped, "--full", "--repair") == []
     assert schema_version(stopped) == 6
@@ -64,6 +66,7 @@ def test_queued_content_is_referenced_until_it_is_sent(stopped, sink):
     assert schema_version(stopped) == 5
 
 
+@pytest.mark.unencrypted
 def test_the_queue_keeps_the_version_of_a_finalized_store(stopped, sink):
     stopped.cli("schema", "finalize")
     send_all(stopped, sink, SUBJECTS)
@@ -74,6 +77,7 @@ def test_the_queue_keeps_the_version_of_a_finalized_store(stopped, sink):
     assert schema_version(stopped) == 7
 
 
+@pytest.mark.unencrypted
 def test_a_store_without_the_table_gets_it_and_keeps_its_version(make_sender, sink):
     server = make_sender(relay=sink.address)
     server.stop()
@@ -92,7 +96,7 @@ def test_a_backup_holds_queued_mail(stopped, sink, tmp_path):
     stopped.cli("backup", "--verify", tmp_path / "backups")
     with contextlib.closing(Server(settings={"outbound": stopped.config["outbound"]})) as restored:
         restored.cli("restore", tmp_path / "backups")
-        assert queued(restored) == listed and schema_version(restored) == 6
+        assert queued(restored) == listed and schema_version(restored) == stored_version(6)
         assert findings(restored, "--full") == []
         send_all(restored, sink, SUBJECTS)
 

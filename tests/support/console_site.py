@@ -12,6 +12,7 @@ from typing import Any
 
 from support import received_reports as reports
 from support.damage import change
+from support.posthouse import IS_ENCRYPTED
 from support.queue_admin import wait_deferred
 
 ALICE, MALLORY, PASSWORD = "alice@example.org", "mallory@example.org", "correct-horse-battery"
@@ -96,5 +97,6 @@ def populate(server: Any, directory: pathlib.Path, users: int, domains: int) -> 
     server.cli("retention", "set", "all", "30", "--mailbox", "\\Trash")
     server.cli("hold", "add", "shop001.example", "--reason", HOSTILE)
     certificate = json.dumps({"expires": int(time.time() + 86400 * 20) * 1000, "failures": 1, "error": MARKUP})
-    change(server, f"INSERT INTO acmeState (kind, name, data) VALUES ('certificate', 'mail.example.org', '{certificate}')")
+    if not IS_ENCRYPTED:  # only the server can encrypt this column
+        change(server, f"INSERT INTO acmeState (kind, name, data) VALUES ('certificate', 'mail.example.org', '{certificate}')")
     server.cli("backup", server.data_dir / "copies")

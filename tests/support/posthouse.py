@@ -26,6 +26,7 @@ from support.process import WITH_US, end
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BINARY = ROOT / os.environ.get("POSTHOUSE_BIN", "build/release/posthouse")
+IS_ENCRYPTED = bool(os.environ.get("POSTHOUSE_TEST_ENCRYPTED"))
 HOSTNAME = "mx.example.org"
 START_SECONDS = 60
 STOP_SECONDS = 60
@@ -88,7 +89,7 @@ class Server:
     def write_config(self):
         config = self.config
         is_shared = config.get("cassandra", {}).get("shared_with_james")
-        if os.environ.get("POSTHOUSE_TEST_ENCRYPTED") and self.binary == BINARY and not is_shared:
+        if IS_ENCRYPTED and self.binary == BINARY and not is_shared:
             key = self.directory / "store.key"
             key.touch(0o600)
             key.write_text("5a" * 32)  # the same for all servers of a keyspace

@@ -10,6 +10,7 @@ import uuid
 from support import logins
 from support.customers import ANN, BOB, imap
 from support.lists import Lists
+from support.posthouse import IS_ENCRYPTED
 from support.process import until
 from support.damage import database
 from support.site import DOMAIN, PASSWORD, STRANGER, letter
@@ -33,6 +34,8 @@ def backdate(site, days):
         connection.execute("UPDATE pop3metadata SET messageId = earlier(messageId)")
         for table in ("imapUidTable", "messageIdTable"):
             connection.execute(f"UPDATE {table} SET messageId = earlier(messageId), save_date = save_date - {days * DAY_MS}")
+            if IS_ENCRYPTED:  # these columns are bound to the old id
+                connection.execute(f"UPDATE {table} SET envelope = NULL, bodystructure = NULL, preview = NULL")
     site.server.start()
 
 
