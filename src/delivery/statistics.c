@@ -121,7 +121,7 @@ static int read_row(struct ph_statistics *statistics, const char *name, json_t *
     struct ph_error reason = {0};
     ph_arena_init(&arena, 0);
     const int result =
-        ph_store_task_progress_get(statistics->db, ph_bytes_str(name), &arena, &stored, &reason);
+        ph_store_task_progress_get_expendable(statistics->db, ph_bytes_str(name), &arena, &stored, &reason);
     json_t *row =
         result == PH_OK ? json_loadb((const char *)stored.state.ptr, stored.state.len, 0, NULL) : NULL;
     ph_arena_fini(&arena);

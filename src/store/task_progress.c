@@ -27,6 +27,13 @@ int ph_store_task_progress_get(struct ph_db *db, struct ph_bytes name, struct ph
     return result;
 }
 
+int ph_store_task_progress_get_expendable(struct ph_db *db, struct ph_bytes name, struct ph_arena *arena,
+                                          struct ph_task_progress *out_progress, struct ph_error *err)
+{
+    const int result = ph_store_task_progress_get(db, name, arena, out_progress, err);
+    return result == PH_ECORRUPT ? PH_ENOTFOUND : result;
+}
+
 void ph_store_task_progress_put(struct ph_plan *plan, struct ph_bytes name,
                                 const struct ph_task_progress *progress, int64_t now_ms)
 {

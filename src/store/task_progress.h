@@ -17,6 +17,10 @@ struct ph_task_progress {
 /* Views are the arena's. PH_ENOTFOUND: the task has not begun, or has ended. */
 int ph_store_task_progress_get(struct ph_db *db, struct ph_bytes name, struct ph_arena *arena,
                                struct ph_task_progress *out_progress, struct ph_error *err) PH_MUST_USE;
+/* For a record whose loss only repeats work or resets a count. A damaged one is PH_ENOTFOUND, so that the next write replaces it. */
+int ph_store_task_progress_get_expendable(struct ph_db *db, struct ph_bytes name, struct ph_arena *arena,
+                                          struct ph_task_progress *out_progress,
+                                          struct ph_error *err) PH_MUST_USE;
 void ph_store_task_progress_put(struct ph_plan *plan, struct ph_bytes name,
                                 const struct ph_task_progress *progress, int64_t now_ms);
 void ph_store_task_progress_remove(struct ph_plan *plan, struct ph_bytes name);

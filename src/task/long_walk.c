@@ -107,8 +107,8 @@ int ph_long_walk_read_checkpoint(struct ph_long_walk *walk, struct ph_arena *are
         return ph_long_walk_write_checkpoint(walk, NULL, err);
     }
     struct ph_error failure = {0};
-    int result =
-        ph_store_task_progress_get(walk->db, ph_bytes_str(walk->task), arena, out_checkpoint, &failure);
+    int result = ph_store_task_progress_get_expendable(walk->db, ph_bytes_str(walk->task), arena,
+                                                       out_checkpoint, &failure);
     *out_exists = result == PH_OK;
     if (result == PH_OK || result == PH_ENOTFOUND) {
         return PH_OK;

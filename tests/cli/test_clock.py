@@ -8,7 +8,6 @@ import pytest
 from conftest import PASSWORD, SETTINGS, USER, Store
 
 from support import damage, mirror, preload
-from support.encryption import Key, with_key
 from support.jmap import Jmap
 from support.preload import move_to
 from support.problems import repairing
@@ -155,16 +154,6 @@ def test_an_unreadable_record_counts_as_none(site):
     site.stop()
     damage.change(site, f"UPDATE taskprogress SET state = '1 99999999999999999999 x' WHERE {ROW}")
     assert state(site) == "trusted"
-
-
-def test_a_damaged_record_of_an_encrypted_store_does_not_stop_the_server(tmp_path):
-    with contextlib.closing(Store(with_key(Key(tmp_path / "key")))) as server:
-        server.start()
-        until(lambda: damage.rows(server, f"SELECT state FROM taskprogress WHERE {ROW}"))
-        server.stop()
-        damage.change(server, f"UPDATE taskprogress SET state = zeroblob(length(state)) WHERE {ROW}")
-        assert state(server.start()) == "trusted"
-        until(lambda: any(damage.rows(server, f"SELECT state FROM taskprogress WHERE {ROW}")[0][0]))
 
 
 def test_a_mirror_keeps_its_journal_and_audit_log_after_a_jump():

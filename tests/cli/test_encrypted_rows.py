@@ -59,3 +59,19 @@ def test_a_damaged_summary_is_reported_and_can_be_rebuilt():
             client.select(b"INBOX")
             client.command(b"FETCH 1 ENVELOPE")
             assert b"findings" in client.lines[0].octets
+
+
+def test_damaged_records_of_progress_stop_neither_the_server_nor_its_tasks():
+    commands = ["clock show", "erase", "denormalize-metadata", "statistics"]
+    with configured({}, True) as server:
+        MarkedRows(server.start())
+        for command in commands:
+            server.cli(*command.split())
+        server.stop()
+        names = {name for (name,) in damage.rows(server, "SELECT name FROM taskprogress")}
+        assert names >= {"trusted date", "erasure"} and any(name.startswith("statistics") for name in names)
+        damage.change(server, "INSERT INTO taskprogress (name, position, state, updated) VALUES ('denormalize-metadata', x'00', x'00', 1)",
+                      "UPDATE taskprogress SET state = zeroblob(length(state)) WHERE typeof(state) = 'blob'")
+        server.start()
+        for command in commands:
+            server.cli(*command.split())

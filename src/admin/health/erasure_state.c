@@ -16,7 +16,7 @@ int ph_erasure_state_get(struct ph_db *db, struct ph_erasure_state *out_state, s
     struct ph_error cause = {0};
     *out_state = (struct ph_erasure_state){0};
     ph_arena_init(&arena, 0);
-    const int result = ph_store_task_progress_get(db, ph_bytes_str(ROW), &arena, &row, &cause);
+    const int result = ph_store_task_progress_get_expendable(db, ph_bytes_str(ROW), &arena, &row, &cause);
     /* An unreadable record counts as none, which makes an erasure due. */
     if (result == PH_OK && (!ph_bytes_to_u64(ph_bytes_next_word(&row.state), &out_state->started_ms) ||
                             !ph_bytes_to_u64(ph_bytes_next_word(&row.state), &out_state->source_ms) ||
