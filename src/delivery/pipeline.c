@@ -38,11 +38,11 @@ static int as_temporary(struct ph_delivery *delivery, int rc)
 static int apply_policy(struct ph_delivery *delivery)
 {
     const bool was_only_queued = ph_delivery_is_only_queued(delivery);
-    const int rc = ph_access_apply(delivery);
+    int rc = ph_access_apply(delivery);
+    rc = rc == PH_OK ? ph_forwarding_apply(delivery) : rc;
     if (rc != PH_OK) {
         return rc;
     }
-    ph_forwarding_apply(delivery);
     return was_only_queued && delivery->targets.count > 0 ? ph_delivery_summarize_again(delivery, NULL)
                                                           : PH_OK;
 }

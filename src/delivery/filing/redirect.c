@@ -166,8 +166,8 @@ struct destinations {
     enum ph_forwarding refusal;
 };
 
-static void add_outside(struct ph_delivery *delivery, unsigned index, const struct ph_sieve_action *action,
-                        const struct ph_outside_target *outside, struct destinations *found)
+static int add_outside(struct ph_delivery *delivery, unsigned index, const struct ph_sieve_action *action,
+                       const struct ph_outside_target *outside, struct destinations *found)
 {
     const struct ph_delivery_target *target = &delivery->targets.list[index];
     const bool is_own = outside->forwarder.len == 0 && !action->is_trusted;
@@ -193,10 +193,10 @@ static void add_outside(struct ph_delivery *delivery, unsigned index, const stru
         } else {
             found->refusal = decision > found->refusal ? decision : found->refusal;
         }
-        return;
+        return PH_OK;
     }
     if (count > 0 && strcmp(redirect->recipients[count - 1].recipient.address, address) == 0) {
-        return;
+        return PH_OK;
     }
     const struct ph_bytes user = target->target.user;
     const bool is_counted = !outside->is_routed && !action->is_trusted;
@@ -205,7 +205,11 @@ static void add_outside(struct ph_delivery *delivery, unsigned index, const stru
             ? ph_owner_of_target(delivery, user, outside->forwarder, outside->source)
             : user;
     const bool is_forward = !ph_bytes_eq(owner, user) && ph_bytes_eq(owner, outside->forwarder);
-    const bool is_within_limit = is_forward && ph_owner_count_forward(delivery, owner);
+    bool is_within_limit = false;
+    const int result = is_forward ? ph_owner_count_forward(delivery, owner, &is_within_limit) : PH_OK;
+    if (result != PH_OK) {
+        return result;
+    }
     if (is_forward && !is_within_limit) {
         found->users.list[found->users.count++] =
             (struct ph_target){ph_arena_bytes(&delivery->arena, owner), PH_BYTES("INBOX")};
@@ -219,6 +223,7 @@ static void add_outside(struct ph_delivery *delivery, unsigned index, const stru
         is_within_limit};
     redirect->has_routed = redirect->has_routed || outside->is_routed;
     found->counted += is_counted && ph_bytes_eq(owner, user) ? 1 : 0;
+    return PH_OK;
 }
 
 static int find_destinations(struct ph_delivery *delivery, unsigned index,
@@ -226,7 +231,7 @@ static int find_destinations(struct ph_delivery *delivery, unsigned index,
 {
     struct ph_arena *arena = &delivery->arena;
     struct ph_resolved resolved;
-    const int result = ph_delivery_resolve_for_user(delivery, action->redirect.address, &resolved);
+    int result = ph_delivery_resolve_for_user(delivery, action->redirect.address, &resolved);
     if (result != PH_OK) {
         return result;
     }
@@ -242,12 +247,12 @@ static int find_destinations(struct ph_delivery *delivery, unsigned index,
     found->redirect->recipients =
         ph_arena_alloc(arena, (targets->outside_count + 1) * sizeof(struct ph_owned_copy));
     if (resolved.direct.len > 0) {
-        add_outside(delivery, index, action, &(struct ph_outside_target){resolved.direct}, found);
+        result = add_outside(delivery, index, action, &(struct ph_outside_target){resolved.direct}, found);
     }
-    for (unsigned i = 0; i < targets->outside_count; i++) {
-        add_outside(delivery, index, action, &targets->outside[i], found);
+    for (unsigned i = 0; result == PH_OK && i < targets->outside_count; i++) {
+        result = add_outside(delivery, index, action, &targets->outside[i], found);
     }
-    return PH_OK;
+    return result;
 }
 
 int ph_redirect_prepare(struct ph_delivery *delivery, unsigned index, const struct ph_sieve_action *action,

@@ -55,20 +55,23 @@ static void add_target(struct ph_delivery *delivery, struct ph_delivery_recipien
 }
 
 /* Counts a forward for its user, and reports whether it exceeds their limits. The origin's own copies are counted in enqueue.c. */
-static bool is_over_limit(struct ph_delivery *delivery, const struct ph_remote_link *link)
+static int check_limit(struct ph_delivery *delivery, const struct ph_remote_link *link, bool *out_is_over)
 {
     const struct ph_bytes user = link->forwarder;
     if (user.len == 0 || link->is_routed || link->remote->is_listed || link->remote->is_counted ||
         ph_bytes_eq(user, delivery->origin.owner) ||
         !ph_bytes_eq(user, ph_owner_of_target(delivery, PH_BYTES(""), user, link->source))) {
-        return false;
+        *out_is_over = false;
+        return PH_OK;
     }
-    link->remote->is_counted = ph_owner_count_forward(delivery, user);
-    return !link->remote->is_counted;
+    const int result = ph_owner_count_forward(delivery, user, &link->remote->is_counted);
+    *out_is_over = !link->remote->is_counted;
+    return result;
 }
 
-/* Returns whether the destinations have changed. */
-static bool apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient *recipient)
+/* Sets *HAS_ANY_CHANGED if the destinations change. */
+static int apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient *recipient,
+                    bool *has_any_changed)
 {
     const unsigned count = recipient->remote_count;
     const unsigned mark = 1 + (unsigned)(recipient - delivery->recipients);
@@ -83,7 +86,12 @@ static bool apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient 
         ph_arena_reset(&delivery->lookup);
         if (decision == PH_FORWARDING_ALLOWED) {
             recipient->remotes[kept++] = link;
-            if (!is_over_limit(delivery, &link)) {
+            bool is_over_limit = false;
+            const int result = check_limit(delivery, &link, &is_over_limit);
+            if (result != PH_OK) {
+                return result;
+            }
+            if (!is_over_limit) {
                 continue;
             }
         } else {
@@ -114,16 +122,19 @@ static bool apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient 
         ph_outcome_refuse(delivery, recipient->address, recipient->owner,
                           ph_forwarding_reason(PH_FORWARDING_SPAM));
     }
-    return has_changed;
+    *has_any_changed = *has_any_changed || has_changed;
+    return PH_OK;
 }
 
-void ph_forwarding_apply(struct ph_delivery *delivery)
+int ph_forwarding_apply(struct ph_delivery *delivery)
 {
     bool has_changed = false;
-    for (unsigned i = 0; i < delivery->recipient_count; i++) {
-        has_changed = apply_to(delivery, &delivery->recipients[i]) || has_changed;
+    int result = PH_OK;
+    for (unsigned i = 0; result == PH_OK && i < delivery->recipient_count; i++) {
+        result = apply_to(delivery, &delivery->recipients[i], &has_changed);
     }
     if (has_changed) {
         ph_delivery_collect_again(delivery);
     }
+    return result;
 }

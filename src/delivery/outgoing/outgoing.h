@@ -123,8 +123,8 @@ enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_
                                         struct ph_bytes source, struct ph_bytes address, bool is_script);
 const char *ph_forwarding_reason(enum ph_forwarding decision);
 /* Removes the outside targets that it refuses. Their forwarders get the message instead. A forwarder who is over a sending
- * limit gets it too. */
-void ph_forwarding_apply(struct ph_delivery *delivery);
+ * limit gets it too. Fails if the counts for those limits cannot be read. */
+int ph_forwarding_apply(struct ph_delivery *delivery) PH_MUST_USE;
 
 /* ---- queued_copy.c ---- */
 

@@ -132,10 +132,12 @@ int ph_owner_admit(struct ph_delivery *delivery, struct ph_bytes owner, unsigned
     return result;
 }
 
-bool ph_owner_count_forward(struct ph_delivery *delivery, struct ph_bytes user)
+int ph_owner_count_forward(struct ph_delivery *delivery, struct ph_bytes user, bool *out_is_counted)
 {
     struct ph_queue_message message = {0};
-    return ph_owner_admit(delivery, user, 1, &message) == PH_OK && message.hold == PH_HOLD_NONE;
+    const int result = ph_owner_admit(delivery, user, 1, &message);
+    *out_is_counted = result == PH_OK && message.hold == PH_HOLD_NONE;
+    return result;
 }
 
 /* ---- A queue message for each owner ---- */

@@ -53,9 +53,10 @@ struct ph_owned_copies {
 /* Counts COUNT recipients toward the limits of OWNER, or sets the hold of MESSAGE. */
 int ph_owner_admit(struct ph_delivery *delivery, struct ph_bytes owner, unsigned count,
                    struct ph_queue_message *message) PH_MUST_USE;
-/* Counts one recipient of a forward toward the limits of USER, before the local copies are chosen. Returns false if it could not. The
- * copy is then admitted like any other, and USER must keep the message, so that a held copy is not the only one. */
-bool ph_owner_count_forward(struct ph_delivery *delivery, struct ph_bytes user);
+/* Counts one recipient of a forward toward the limits of USER, before the local copies are chosen. If it would exceed one, it is not
+ * counted. The copy is then admitted like any other, and USER must keep the message, so that a held copy is not the only one. */
+int ph_owner_count_forward(struct ph_delivery *delivery, struct ph_bytes user,
+                           bool *out_is_counted) PH_MUST_USE;
 /* Admits the copies of the other owners, and adds a queue message for each owner to the delivery's plan. */
 int ph_owner_enqueue(struct ph_delivery *delivery, const struct ph_owned_copies *copies) PH_MUST_USE;
 
