@@ -38,6 +38,7 @@ struct fixture {
 static void open_tasks(struct fixture *f)
 {
     f->admin = (struct ph_admin){
+        .accounts = f->admin.accounts,
         .db = f->mail.store.db,
         .blobs = f->mail.blobs,
         .mailboxes = f->mail.mailboxes,
@@ -47,6 +48,14 @@ static void open_tasks(struct fixture *f)
     const struct ph_tasks_options options = {
         .admin = &f->admin, .ids = &f->mail.store.ids, .hostname = "mx1"};
     assert_int_equal(ph_tasks_new(&options, &f->tasks, &f->err), PH_OK);
+}
+
+/* The thread of the tasks reads `admin`, so it is stopped for the change. */
+static void add_accounts(struct fixture *f, const struct ph_accounts_options *options)
+{
+    ph_tasks_free(&f->tasks);
+    assert_int_equal(ph_accounts_new(options, &f->admin.accounts, &f->err), PH_OK);
+    open_tasks(f);
 }
 
 static int set_up(void **state)
@@ -69,6 +78,7 @@ static int tear_down(void **state)
 {
     struct fixture *f = *state;
     ph_tasks_free(&f->tasks);
+    ph_accounts_free(&f->admin.accounts);
     ph_test_mail_fini(&f->mail);
     return 0;
 }
@@ -263,10 +273,10 @@ static void the_vault_is_purged_after_a_hold_although_it_is_off(void **state)
     struct fixture *f = *state;
     const struct ph_accounts_options accounts = {
         .db = f->mail.store.db, .clock = &ph_clock_system, .rand = &ph_rand_system};
+    add_accounts(f, &accounts);
     const struct ph_schedule_options options = {.admin = &f->admin, .tasks = f->tasks, .look_seconds = 1};
     struct ph_schedule *schedule;
     struct ph_task_row *rows = NULL;
-    assert_int_equal(ph_accounts_new(&accounts, &f->admin.accounts, &f->err), PH_OK);
     assert_int_equal(ph_account_state_set(ph_accounts_states(f->admin.accounts), PH_ACCOUNT_HOLD_ENDED,
                                           PH_BYTES("@example.org"), PH_BYTES("1"), &f->err),
                      PH_OK);
@@ -279,7 +289,6 @@ static void the_vault_is_purged_after_a_hold_although_it_is_off(void **state)
     assert_true(ph_bytes_eq(rows->operation, PH_BYTES("deleted purge")));
     const struct ph_uuid id = rows->id;
     (void)wait_for(f, &id, PH_TASK_COMPLETED);
-    ph_accounts_free(&f->admin.accounts);
 }
 
 static int refuse_report(void *ctx, json_t *item, struct ph_error *err)
@@ -356,8 +365,8 @@ static void retention_rules_are_applied_by_the_schedule(void **state)
                                                  .argon2_memory_kib = 64,
                                                  .argon2_passes = 1};
     const struct ph_rule rule = {PH_BYTES(PH_RULE_SITE), PH_BYTES("m:*"), PH_BYTES("30"), NULL};
+    add_accounts(f, &accounts);
     const struct ph_schedule_options options = {.admin = &f->admin, .tasks = f->tasks, .look_seconds = 1};
-    assert_int_equal(ph_accounts_new(&accounts, &f->admin.accounts, &f->err), PH_OK);
     assert_int_equal(ph_rule_set(f->admin.accounts, PH_RULE_RETENTION, &rule, &f->err), PH_OK);
     assert_int_equal(ph_schedule_new(&options, &schedule, &f->err), PH_OK);
     while (count_rows(f) == 0) {
@@ -367,7 +376,6 @@ static void retention_rules_are_applied_by_the_schedule(void **state)
     assert_true(ph_bytes_eq(wait_for(f, &id, PH_TASK_COMPLETED).operation, PH_BYTES("retention apply")));
     ph_schedule_free(&schedule);
     assert_int_equal(count_rows(f), 1);
-    ph_accounts_free(&f->admin.accounts);
 }
 
 static int64_t completed_round(struct fixture *f)
@@ -393,7 +401,7 @@ static void a_task_from_the_future_does_not_count_as_done(void **state)
     assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &f->err), PH_OK);
     const struct ph_accounts_options accounts = {
         .db = f->mail.store.db, .clock = &ph_clock_system, .rand = &ph_rand_system};
-    assert_int_equal(ph_accounts_new(&accounts, &f->admin.accounts, &f->err), PH_OK);
+    add_accounts(f, &accounts);
     f->admin.vault_days = 30;
     struct ph_schedule *schedule;
     const struct ph_schedule_options options = {.admin = &f->admin, .tasks = f->tasks, .look_seconds = 1};
@@ -405,7 +413,6 @@ static void a_task_from_the_future_does_not_count_as_done(void **state)
     const struct ph_uuid id = list_rows(f)->id;
     assert_false(ph_is_future((int64_t)(ph_uuid_unix_us(&id) / 1000), ph_real_ms(&ph_clock_system)));
     (void)wait_for(f, &id, PH_TASK_COMPLETED);
-    ph_accounts_free(&f->admin.accounts);
 }
 
 static void a_scrub_round_from_the_future_is_not_the_newest(void **state)

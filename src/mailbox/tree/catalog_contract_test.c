@@ -213,6 +213,24 @@ static void two_mailboxes_of_one_name_are_both_listed(void **state)
                      PH_ELIMIT);
 }
 
+static void a_rename_completes_the_own_row_of_an_interrupted_creation(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_mailbox_row row;
+    struct ph_plan plan;
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_mailbox_row_new(f->mail.mailboxes, USER, PH_BYTES("Old"), &row);
+    row.uid_validity = 1;
+    ph_store_mailbox_add_name(&plan, &row);
+    apply(f, &plan);
+    rename_to(f, "Old", "Work");
+    /* Another server saw both names during the rename, and removed the new one. */
+    row.name = PH_BYTES("Work");
+    ph_store_mailbox_remove_name(&plan, &row);
+    apply(f, &plan);
+    assert_string_equal(names_later(f), "Work ");
+}
+
 static void a_removal_deletes_a_mailbox_that_the_index_lacks(void **state)
 {
     struct ph_test_nodes *f = *state;
@@ -288,6 +306,7 @@ int main(void)
     };
     const struct CMUnitTest of_ours[] = {
         TEST(two_mailboxes_of_one_name_are_both_listed),
+        TEST(a_rename_completes_the_own_row_of_an_interrupted_creation),
         TEST(a_removal_deletes_a_mailbox_that_the_index_lacks),
         TEST(a_delivery_does_not_follow_a_stale_name),
         TEST(a_mailbox_of_an_earlier_release_joins_the_catalog),

@@ -19,7 +19,7 @@
 #include "mailbox/user/move-private.h"
 #include "store/account/created.h"
 
-enum { LINKS_MAX = 8, HASHED_UID_VALIDITY_MAX = 1000000000 };
+enum { LINKS_MAX = 8, HASHED_UID_VALIDITY_MAX = 1000000000, EARLIEST_US = 1 };
 
 enum origin { HASHED, SUCCESSOR, RANDOM };
 
@@ -126,5 +126,10 @@ void ph_catalog_rename(struct ph_mailboxes *mailboxes, const struct ph_mailbox_r
     } else {
         ph_store_mailbox_require(plan, old); /* or two concurrent renames would leave it two names */
     }
-    ph_store_mailbox_rename(plan, old, new, mailboxes->caps.has_catalog && !mailboxes->caps.has_james_names);
+    const bool is_own_row_truth = mailboxes->caps.has_catalog && !mailboxes->caps.has_james_names;
+    if (is_own_row_truth) {
+        /* An interrupted creation can leave no own row, and the rename writes only the name. Any other write or deletion beats this. */
+        ph_store_mailbox_set_by_id_at(plan, old, EARLIEST_US);
+    }
+    ph_store_mailbox_rename(plan, old, new, is_own_row_truth);
 }
