@@ -78,6 +78,7 @@ def test_the_overview(site, tmp_path):
     drive("overview.py", api.url + "/", api.token, str(len(site.json("domain", "list"))), tmp_path)
 
 
+@pytest.mark.unencrypted
 def test_an_operators_chores(site):
     api = Lists(site)
     site.cli("admin", "add", USER, "--role", "helpdesk")
