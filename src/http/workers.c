@@ -9,7 +9,9 @@
 #include "base/mem.h"
 #include "base/thread.h"
 
-enum { IDLE_MS = 2000, STACK_BYTES = 512 * 1024 };
+enum { IDLE_MS = 2000 };
+/* Opening a resolver takes 256 KiB in libunbound, and ThreadSanitizer reserves 768 KiB. Below 2 MiB, no stack gets a huge page. */
+enum { STACK_BYTES = 1792 * 1024 };
 
 struct sleeper {
     LIST_ENTRY(sleeper) link;

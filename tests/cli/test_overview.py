@@ -60,6 +60,7 @@ def add_domains(server: Any, count: int) -> None:
 
 
 @pytest.mark.asan
+@pytest.mark.tsan
 def test_records_as_expected_and_as_found(server: Any, names: Any) -> None:
     key = server.json("dkim", "generate", DOMAIN, "--algorithm", "ed25519")
     names.records |= {(DOMAIN, "MX"): ["mail.example.net"], (key["name"], "TXT"): [key["value"]],

@@ -79,6 +79,7 @@ def test_it_is_the_default_from_level_3(monkeypatch, level, has_front):
         assert bool(server.events("front-started")) == has_front
 
 
+@pytest.mark.unsanitized
 def test_it_has_no_privileges_and_no_secrets(monkeypatch):
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "not for the front")
     with Server({"sandbox": {"front_process": True, "front_user": "daemon"}}) as server:

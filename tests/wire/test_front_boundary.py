@@ -41,6 +41,7 @@ def attempts(seccomp):
         return results, server.log_text()
 
 
+@pytest.mark.unsanitized
 def test_the_sandbox_refuses_each_forbidden_action():
     results, log = attempts("enforce")
     assert len(results) == 21

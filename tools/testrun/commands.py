@@ -107,7 +107,7 @@ def cargo_task() -> Task:
 
 def marks_of(step: Step, depth: Depth) -> list[str]:
     if step.build in suites.SANITIZED_BUILDS:
-        return [] if depth.is_thorough else [step.build]
+        return ["not unsanitized"] if depth.is_thorough else [step.build]
     marks = ([MARKS[step.name]] if step.name in MARKS else []) + (["not unencrypted"] if step.part == "encrypted" else [])
     return marks + ([] if depth.is_thorough else ["not thorough"]) + (["not slow"] if depth.is_fast else [])
 
