@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An entry from another datacenter can be replicated before the rows of its messages. The reader therefore compares the last change
+ * An entry from another datacenter can be replicated before the rows of its messages. The reader therefore compares the last changes
  * of each message with the primary rows, and fetches the messages that differ from every datacenter.
  */
 #include <stdlib.h>
@@ -29,18 +29,39 @@ static int by_place_newest_first(const void *a, const void *b)
     return order != 0 ? order : (left->time_us < right->time_us) - (left->time_us > right->time_us);
 }
 
-/* Keeps the remote changes that are the last for their message and mailbox, and returns how many. */
+/* What the newer changes of one message in one mailbox have done. */
+struct newer {
+    bool has_any;
+    bool has_replaced_row;
+    bool has_remote_flags;
+};
+
+/* A flag change merges with one from another datacenter, and loses to an expunge. So it does not show that those have arrived. */
+static bool is_superseded(const struct ph_change *change, struct newer newer)
+{
+    switch (change->kind) {
+    case PH_CHANGE_ADDED: return newer.has_any;
+    case PH_CHANGE_EXPUNGED: return newer.has_replaced_row;
+    default: return newer.has_replaced_row || newer.has_remote_flags;
+    }
+}
+
+/* Keeps the remote changes that no later change of their message and mailbox supersedes, and returns how many. */
 static size_t keep_last_remote(struct ph_change *changes, size_t count)
 {
     struct ph_change previous = {0};
+    struct newer newer = {0};
     size_t kept = 0;
     qsort(changes, count, sizeof *changes, by_place_newest_first);
     for (size_t i = 0; i < count; i++) {
-        const bool is_last = i == 0 || by_place(&previous, &changes[i]) != 0;
+        newer = i > 0 && by_place(&previous, &changes[i]) == 0 ? newer : (struct newer){0};
         previous = changes[i];
-        if (is_last && previous.is_remote) {
+        if (previous.is_remote && !is_superseded(&previous, newer)) {
             changes[kept++] = previous;
         }
+        newer.has_any = true;
+        newer.has_replaced_row |= previous.kind == PH_CHANGE_ADDED || previous.kind == PH_CHANGE_EXPUNGED;
+        newer.has_remote_flags |= previous.is_remote;
     }
     return kept;
 }
