@@ -209,6 +209,7 @@ unit_tests = files(
   'name_test.c',
   'acl/other_users_test.c',
   'acl/rights_test.c',
+  'changes/remote_test.c',
   'cluster/uid_random_test.c',
   'counts/table_test.c',
   'deleter/queue_test.c',

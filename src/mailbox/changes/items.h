@@ -30,6 +30,7 @@ struct ph_change {
         is_copy; /* not stored: the message has other rows, through which a client can see the new primary row */
     /* Set by the reader: */
     bool is_remote; /* written in another datacenter */
+    uint32_t lane;
     uint64_t time_us;
 };
 

@@ -106,6 +106,8 @@ int ph_change_window_settle(struct ph_change_log *log, const struct ph_uuid *acc
 
 /* ---- remote.c ---- */
 
+/* Keeps the remote changes that no later change of their message and mailbox supersedes, and returns how many. */
+size_t ph_changes_keep_last_remote(struct ph_change *changes, size_t count);
 /* Makes sure that the primary rows show the changes of PAGE from other datacenters, or that those will be reported again. SINCE
  * precedes them. It may change the page's next position. */
 int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid *account,

@@ -111,6 +111,7 @@ static void add_entry(struct reading *reading, struct entry *entry)
     const bool is_repeat =
         entry->row.time_us <= reading->from.repeat_us || !ph_change_row_is_done(reading->log, &entry->row);
     struct ph_change change = {.is_remote = reading->from.id != reading->log->local_lane,
+                               .lane = reading->from.id,
                                .time_us = entry->row.time_us};
     struct ph_bytes rest = entry->row.items;
     if (skipped == 0 && !page->has_more && !ph_change_row_is_done(reading->log, &entry->row)) {

@@ -31,23 +31,32 @@ static int by_place_newest_first(const void *a, const void *b)
 
 /* What the newer changes of one message in one mailbox have done. */
 struct newer {
-    bool has_any;
     bool has_replaced_row;
-    bool has_remote_flags;
+    size_t lane_count;
+    uint32_t lanes[PH_CHANGE_LANES_MAX];
 };
 
+static bool has_lane(const struct newer *newer, uint32_t lane)
+{
+    for (size_t i = 0; i < newer->lane_count; i++) {
+        if (newer->lanes[i] == lane) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A flag change merges with one from another datacenter, and loses to an expunge. So it does not show that those have arrived. */
-static bool is_superseded(const struct ph_change *change, struct newer newer)
+static bool is_superseded(const struct ph_change *change, const struct newer *newer)
 {
     switch (change->kind) {
-    case PH_CHANGE_ADDED: return newer.has_any;
-    case PH_CHANGE_EXPUNGED: return newer.has_replaced_row;
-    default: return newer.has_replaced_row || newer.has_remote_flags;
+    case PH_CHANGE_ADDED: return newer->lane_count > 0;
+    case PH_CHANGE_EXPUNGED: return newer->has_replaced_row;
+    default: return newer->has_replaced_row || has_lane(newer, change->lane);
     }
 }
 
-/* Keeps the remote changes that no later change of their message and mailbox supersedes, and returns how many. */
-static size_t keep_last_remote(struct ph_change *changes, size_t count)
+size_t ph_changes_keep_last_remote(struct ph_change *changes, size_t count)
 {
     struct ph_change previous = {0};
     struct newer newer = {0};
@@ -56,12 +65,13 @@ static size_t keep_last_remote(struct ph_change *changes, size_t count)
     for (size_t i = 0; i < count; i++) {
         newer = i > 0 && by_place(&previous, &changes[i]) == 0 ? newer : (struct newer){0};
         previous = changes[i];
-        if (previous.is_remote && !is_superseded(&previous, newer)) {
+        if (previous.is_remote && !is_superseded(&previous, &newer)) {
             changes[kept++] = previous;
         }
-        newer.has_any = true;
         newer.has_replaced_row |= previous.kind == PH_CHANGE_ADDED || previous.kind == PH_CHANGE_EXPUNGED;
-        newer.has_remote_flags |= previous.is_remote;
+        if (!has_lane(&newer, previous.lane) && newer.lane_count < PH_CHANGE_LANES_MAX) {
+            newer.lanes[newer.lane_count++] = previous.lane;
+        }
     }
     return kept;
 }
@@ -112,7 +122,7 @@ int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid
     }
     struct ph_db *db = log->mailboxes->db;
     struct ph_change *changes = ph_arena_copy(arena, page->changes, page->count * sizeof *changes);
-    const size_t count = keep_last_remote(changes, page->count);
+    const size_t count = ph_changes_keep_last_remote(changes, page->count);
     struct check check = {changes, ph_arena_zalloc(arena, count + 1), ph_arena_zalloc(arena, count + 1)};
     struct ph_uuid *ids = ph_arena_alloc(arena, (count + 1) * sizeof *ids);
     for (size_t i = 0; i < count; i++) {
@@ -139,12 +149,14 @@ int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid
 struct covered {
     PH_ARRAY(struct ph_change) changes;
     bool is_remote;
+    uint32_t lane;
 };
 
 static bool take_covered(const struct ph_change_row *row, void *ctx)
 {
     struct covered *covered = ctx;
-    struct ph_change change = {.is_remote = covered->is_remote, .time_us = row->time_us};
+    struct ph_change change = {
+        .is_remote = covered->is_remote, .lane = covered->lane, .time_us = row->time_us};
     for (struct ph_bytes rest = row->items; ph_changes_decode_next(&rest, &change);) {
         if (change.kind != PH_CHANGE_RESET) {
             ph_array_push(&covered->changes, change);
@@ -190,11 +202,12 @@ int ph_change_log_read_covered(struct ph_mailboxes *mailboxes, struct ph_bytes o
     /* The local lane shows which remote changes have been superseded. */
     for (size_t i = 0; has_remote_lane && result == PH_OK && i < position->lane_count; i++) {
         struct ph_change_lane *lane = &out_page->next.lanes[i];
+        covered.lane = lane->id;
         covered.is_remote = lane->id != log->local_lane;
         result = lane->top_us != 0 ? read_covered_lane(log, &account, lane, &covered, err) : PH_OK;
     }
     if (result == PH_OK && covered.changes.count > 0) {
-        out_page->count = keep_last_remote(covered.changes.items, covered.changes.count);
+        out_page->count = ph_changes_keep_last_remote(covered.changes.items, covered.changes.count);
         out_page->changes =
             ph_arena_copy(arena, covered.changes.items, covered.changes.count * sizeof *out_page->changes);
         result = ph_change_log_confirm_remote(log, &account, position, out_page, arena, err);
