@@ -25,6 +25,8 @@ static const int64_t GAP_WAIT_MS = DAY_MS;
 static const int64_t JUMP_WAIT_MS = 7 * DAY_MS;
 static const int64_t SAVE_MS = 6 * HOUR_MS;
 static const int64_t SAVE_WAITING_MS = 10 * MINUTE_MS;
+/* 2020-01-01. No store is older, so whatever has expired by this date has really expired. */
+static const int64_t EARLIEST_MS = INT64_C(1577836800000);
 static const char ROW[] = "trusted date";
 
 struct record {
@@ -204,7 +206,12 @@ const struct ph_clock *ph_trusted_clock(struct ph_db *db)
 
 /* ---- The row ---- */
 
-/* An unreadable record counts as none. */
+/* A damaged record may have held a wait. With this one in its place, the present date is a jump, which starts a new wait. */
+static struct record in_place_of_damaged(void)
+{
+    return (struct record){.trusted_ms = EARLIEST_MS, .seen_ms = EARLIEST_MS};
+}
+
 static struct record parse(struct ph_bytes text)
 {
     enum { FIELDS = 8 };
@@ -212,21 +219,25 @@ static struct record parse(struct ph_bytes text)
     for (size_t i = 0; i < FIELDS; i++) {
         uint64_t number = 0;
         if (!ph_bytes_to_u64(ph_bytes_next_word(&text), &number) || number > UINT64_C(1) << 48) {
-            return (struct record){0};
+            return in_place_of_damaged();
         }
         n[i] = (int64_t)number;
     }
     return (struct record){n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7]};
 }
 
-/* *OUT_RECORD is all zero if there is none, or if it is damaged. The next save replaces a damaged one. */
+/* *OUT_RECORD is all zero if there is none. */
 static int read_record(struct ph_db *db, struct record *out_record, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
     struct ph_bytes text = {0};
     int result = ph_db_query(db, &rows, err, PH_STMT_TASK_PROGRESS_GET, ph_text_str(ROW));
     result = result == PH_OK ? ph_rows_next(rows, err) : result;
-    *out_record = result == 1 && ph_row_bytes(rows, 1, &text) ? parse(text) : (struct record){0};
+    *out_record = result == PH_ECORRUPT ? in_place_of_damaged() : (struct record){0};
+    if (result == 1) {
+        (void)ph_row_bytes(rows, 1, &text);
+        *out_record = parse(text);
+    }
     ph_rows_end(&rows);
     return result < 0 && result != PH_ECORRUPT ? result : PH_OK;
 }
@@ -307,7 +318,13 @@ static void describe(struct ph_date_status *status, int64_t offset_ms)
             "the date went back from %.10s to %.10s, so new mail does not expire for another %lld h of "
             "server running time; correct the clock, or run `posthouse clock confirm` if the date is right",
             other, date, hours);
-    } else if (status->state != PH_DATE_TRUSTED) {
+    } else if (status->trusted_ms >= EARLIEST_MS && status->trusted_ms <= EARLIEST_MS + JUMP_WAIT_MS) {
+        (void)snprintf(
+            status->text, sizeof status->text,
+            "the store's record of the date is damaged, so data does not expire for another %lld h of "
+            "server running time; run `posthouse clock confirm` if %.10s is right, or correct the clock",
+            hours, date);
+    } else {
         (void)snprintf(
             status->text, sizeof status->text,
             "the date jumped from %.10s to %.10s, so data expires by the earlier date for another %lld h "

@@ -4,6 +4,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -172,6 +173,29 @@ static void a_confirmed_earlier_date_is_not_wrong(void **state)
     assert_int_equal(counted_from(f, stamp_ms), stamp_ms);
 }
 
+static void a_damaged_record_starts_a_new_wait(void **state)
+{
+    struct fixture *f = *state;
+    const int64_t earliest_ms = 18262 * DAY;
+    struct ph_arena arena;
+    struct ph_plan plan;
+    restart_after(f, 366 * DAY);
+    ph_trusted_date_stop(f->store.db);
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_plan_add(&plan, PH_STAGE_TRUTH, PH_STMT_TASK_PROGRESS_PUT, ph_text_str("trusted date"),
+                ph_blob(PH_BYTES("")), ph_text_str("17280 x"), ph_time_ms(START));
+    assert_int_equal(ph_db_apply(f->store.db, &plan, &f->err), PH_OK);
+    ph_arena_fini(&arena);
+    for (int day = 0; day < 7; day++) {
+        restart_after(f, 0);
+        expect(f, PH_DATE_AHEAD, earliest_ms + day * DAY);
+        assert_non_null(strstr(ph_trusted_date_status(f->store.db).text, "damaged"));
+        run_for(f, DAY);
+    }
+    expect(f, PH_DATE_TRUSTED, START + (366 + 7) * DAY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -187,6 +211,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(dates_of_a_clock_that_was_behind_count_from_its_correction, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_confirmed_earlier_date_is_not_wrong, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_damaged_record_starts_a_new_wait, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -121,11 +121,14 @@ static int read_row(struct ph_statistics *statistics, const char *name, json_t *
     struct ph_error reason = {0};
     ph_arena_init(&arena, 0);
     const int result =
-        ph_store_task_progress_get_expendable(statistics->db, ph_bytes_str(name), &arena, &stored, &reason);
+        ph_store_task_progress_get(statistics->db, ph_bytes_str(name), &arena, &stored, &reason);
     json_t *row =
         result == PH_OK ? json_loadb((const char *)stored.state.ptr, stored.state.len, 0, NULL) : NULL;
     ph_arena_fini(&arena);
-    if (result != PH_OK && result != PH_ENOTFOUND) {
+    if (result == PH_ECORRUPT) {
+        ph_log_event(statistics->log, PH_LOG_WARNING, "statistics-damaged", "the counts of `%s` are lost: %s",
+                     name, reason.text);
+    } else if (result != PH_OK && result != PH_ENOTFOUND) {
         return ph_fail(err, result, "%s", reason.text);
     }
     *out_row = json_is_object(row) ? json_incref(row) : json_object();

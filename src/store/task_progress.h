@@ -17,7 +17,7 @@ struct ph_task_progress {
 /* Views are the arena's. PH_ENOTFOUND: the task has not begun, or has ended. */
 int ph_store_task_progress_get(struct ph_db *db, struct ph_bytes name, struct ph_arena *arena,
                                struct ph_task_progress *out_progress, struct ph_error *err) PH_MUST_USE;
-/* For a record whose loss only repeats work or resets a count. A damaged one is PH_ENOTFOUND, so that the next write replaces it. */
+/* For a record whose loss only repeats work. A damaged one is PH_ENOTFOUND, so that the next write replaces it. */
 int ph_store_task_progress_get_expendable(struct ph_db *db, struct ph_bytes name, struct ph_arena *arena,
                                           struct ph_task_progress *out_progress,
                                           struct ph_error *err) PH_MUST_USE;

@@ -150,10 +150,15 @@ def test_a_restored_old_backup_keeps_its_vault(site):
     assert "clock confirm" in json.dumps(site.json("deleted", "purge", "--yes")) and counts(site) == (1, 1)
 
 
-def test_an_unreadable_record_counts_as_none(site):
-    site.stop()
+def test_nothing_expires_after_a_jump_whose_record_is_damaged(site):
+    move_to(site, 366).stop()
     damage.change(site, f"UPDATE taskprogress SET state = '1 99999999999999999999 x' WHERE {ROW}")
-    assert state(site) == "trusted"
+    site.start()
+    assert all("record of the date is damaged" in warning for warning in expire_all(site))
+    assert (counts(site), state(site), health(site)) == ((1, 1), "ahead", "degraded")
+    site.cli("clock", "confirm")
+    expire_all(site)
+    assert counts(site) == (0, 1)
 
 
 def test_a_mirror_keeps_its_journal_and_audit_log_after_a_jump():

@@ -75,3 +75,8 @@ def test_damaged_records_of_progress_stop_neither_the_server_nor_its_tasks():
         server.start()
         for command in commands:
             server.cli(*command.split())
+        assert server.events("statistics-damaged") and len(server.events("clock-jumped")) == 1
+        assert b"record of the date is damaged" in server.cli("clock", "show").stdout
+        server.cli("clock", "confirm")
+        server.stop()
+        assert b"damaged" not in server.start().cli("clock", "show").stdout
