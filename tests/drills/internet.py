@@ -47,21 +47,19 @@ class Internet(Site):
         )
         self.remote = self.enter_context(contextlib.closing(postfix))
 
-    def rent_server(self, name):
-        """Returns a machine with one address, whose PTR record is NAME. It uses this DNS and trusts this CA."""
-        machine = self.machine(1)
+    def add_server(self, machine, name):
+        """Leaves machine 1 with one address, whose PTR record is NAME. It then uses this DNS and trusts this CA."""
+        ip(f"address del {SERVICE}/32 dev lo", prefix=machine.network_prefix)
         self.publish(f"{ipaddress.ip_address(f'{NETWORK}.1').reverse_pointer}. PTR {name}.")
         shutil.copy(self.name_server.trust_anchor, machine.path("/var/tmp/root.key"))
         machine.path("/var/tmp/ca.pem").write_text(self.ca.ca_file.read_text() + self.ca.root.read_text())
         machine.shell(f"""
-            ip address del {SERVICE}/32 dev lo
             chmod 0644 /var/tmp/root.key /var/tmp/ca.pem
             mount --bind /var/tmp/root.key /usr/share/dns/root.key
             mount --bind /var/tmp/ca.pem /etc/ssl/certs/ca-certificates.crt
             rm -f /etc/resolv.conf
             echo nameserver {RESOLVER} >/etc/resolv.conf
         """)
-        return machine
 
     def publish(self, records):
         """Adds lines in the format of a zone file."""

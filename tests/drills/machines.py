@@ -87,11 +87,16 @@ class Machine:
         self.pid = self.holder.pid
         self.prefix = ["nsenter", "--target", str(self.pid), "--net", "--mount", f"--pid=/proc/{self.pid}/ns/pid_for_children"]
 
+    @property
+    def network_prefix(self):
+        """Runs a program of the real machine in this one's network."""
+        return ["nsenter", "--target", str(self.pid), "--net"]
+
     def connect(self):
         device, address = f"mx{self.number}", f"{NETWORK}.{self.number}"
         ip(f"link add {device} type veth peer name lan netns {self.pid}", f"link set {device} up", f"route add {address} dev {device}")
         addresses = [f"address add {address} peer {ROUTER} dev lan", f"address add {SERVICE}/32 dev lo"]
-        ip("link set lo up", "link set lan up", *addresses, f"route add default via {ROUTER}", prefix=self.prefix)
+        ip("link set lo up", "link set lan up", *addresses, f"route add default via {ROUTER}", prefix=self.network_prefix)
 
     def install(self):
         """Does what the package does, which includes starting a server with the default configuration."""

@@ -19,6 +19,7 @@ import time
 import pytest
 
 from support import progress
+from support.documents import indented_blocks, section
 from support.process import failure
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -28,6 +29,8 @@ TEMPLATE = "usr/share/posthouse/posthouse.yaml"
 LEVEL_LINE = r"(?m)^compatibility_level: \d+\n"
 ENVIRONMENT = {"HOME": "/root", "LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive",
                "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
+# The tests run as root, where sudo need not be installed.
+SUDO = 'sudo() { "$@"; }\n'
 
 # Runs in the new namespaces, before anything else: the machine's own root, network and process list.
 SET_UP = r"""
@@ -228,6 +231,40 @@ def packages(package, tmp_path_factory):
     repack(package, directory / "old.deb", "0.0.9-1", as_first_release)
     repack(package, directory / "later.deb", "999.0-1", as_later_release)
     return directory
+
+
+def clone_working_tree(directory):
+    """Clones by file:// a repository of the tree as it is now, uncommitted changes included."""
+    origin, clone = directory / "origin.git", directory / "posthouse"
+    run("git", "init", "--bare", origin)
+    git = ["git", "--git-dir", origin, "--work-tree", ROOT, "-c", "user.name=test", "-c", "user.email=test@example.org"]
+    run(*git, "add", "--all", ":/")
+    run(*git, "commit", "--no-gpg-sign", "--message", "Working tree")
+    run("git", "clone", origin.as_uri(), clone)
+    # Cargo compares times. With those of the same files in this tree, it reuses the driver in the user's cache.
+    for path in (clone / "src/db/cassandra-driver").iterdir():
+        shutil.copystat(ROOT / path.relative_to(clone), path)
+    return clone
+
+
+@pytest.fixture(scope="session")
+def installed(tmp_path_factory):
+    """(prefix, output of the build, the page's remaining commands), with the clone removed."""
+    directory = tmp_path_factory.mktemp("readme")
+    clone, prefix = clone_working_tree(directory), directory / "prefix"
+    prefix.mkdir(mode=0o755)
+    page = clone / "docs/start/install.md"
+    build, *rest = indented_blocks(section(page, "From source") + section(page, "Configure and start"))
+    # With these, ccache recognizes unchanged sources from the clone of an earlier run.
+    ccache = [f"CCACHE_BASEDIR={clone}", "CCACHE_NOHASHDIR=true", "CCACHE_DEPEND=true"]
+    result = run_long("unshare", "--mount", "env", "--chdir", clone, f"PATH={ENVIRONMENT['PATH']}", *ccache,
+                      "sh", "-ec", f'mount --bind "$0" /usr/local\n{SUDO}{build}', prefix)
+    shutil.rmtree(clone)
+    return prefix, (result.stdout + result.stderr).decode(), rest
+
+
+def copy_prefix(prefix, machine):
+    machine.run("tar", "-x", "-C", "/usr/local", stdin=run("tar", "-c", "-C", prefix, ".").stdout)
 
 
 @pytest.fixture
