@@ -11,8 +11,8 @@
 /* Fills OUT_IDS with a hash of the name of up to MAX datacenters, the local one first, and returns how many. Does not block. */
 size_t ph_db_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max);
 
-/* Returns the time by which the rows of messages are timestamped now: the server's clock, or in profile lwt Cassandra's, which
- * also dates the conditional writes there. Does not block. */
+/* Returns the time by which the rows of messages are timestamped now. That is Cassandra's clock, on which all servers agree, and
+ * which also dates conditional writes. Does not block. */
 uint64_t ph_db_message_time_us(struct ph_db *db);
 
 #endif

@@ -53,7 +53,6 @@ struct ph_db_engine {
     void (*set_companion)(struct ph_db *db, const struct ph_db_companion *companion);
     unsigned (*waiting)(struct ph_db *db);
     void (*remote_stats)(struct ph_db *db, struct ph_db_remote_stats *out_stats); /* NULL: local */
-    int64_t (*message_clock_offset_us)(struct ph_db *db);                         /* NULL: 0 */
     int64_t (*clock_offset_us)(struct ph_db *db); /* of the engine's clock from this machine's; NULL: 0 */
     /* Finds the last sign of use up to UNTIL_MS, or 0. NULL: the engine has a clock of its own. */
     int (*last_activity)(struct ph_db *db, int64_t until_ms, int64_t *out_ms, struct ph_error *err);

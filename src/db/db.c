@@ -150,8 +150,7 @@ size_t ph_db_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max)
 
 uint64_t ph_db_message_time_us(struct ph_db *db)
 {
-    const int64_t offset_us =
-        db->engine->message_clock_offset_us != NULL ? db->engine->message_clock_offset_us(db) : 0;
+    const int64_t offset_us = db->engine->clock_offset_us != NULL ? db->engine->clock_offset_us(db) : 0;
     return ph_real_us(db->clock) + (uint64_t)offset_us;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/cluster.h"
 #include "mailbox/message/summary.h"
 #include "store/cluster/fill_time.h"
 #include "store/message/metadata_walk.h"
@@ -118,7 +119,7 @@ static int verify(struct denormalizing *d, const struct ph_metadata_row *found,
                   const struct ph_message_row *full, bool *out_is_filled, struct ph_error *err)
 {
     for (unsigned attempt = 1;; attempt++) {
-        const uint64_t at_us = ph_fill_time_us(attempt, found->written_us, ph_real_us(d->options->clock));
+        const uint64_t at_us = ph_fill_time_us(attempt, found->written_us, ph_db_message_time_us(d->db));
         struct ph_metadata_row stored;
         bool exists;
         int result = ph_store_metadata_get(d->db, d->table, &found->row, &stored, &exists, err);

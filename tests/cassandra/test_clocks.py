@@ -86,6 +86,7 @@ def test_a_message_is_moved_to_where_it_was_just_deleted(message):
     message.delete_by_pop3("ahead")
     message.put("behind", "INBOX")
     assert message.places() == {"INBOX"}
+    message.accounts["behind"].assert_holds(MAIL)
 
 
 def test_a_mailbox_is_made_again_at_once(message):

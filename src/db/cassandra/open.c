@@ -110,7 +110,6 @@ static void close_engine(struct ph_db *db)
         .cell_uuid = ph_cassandra_row_uuid, .submit = ph_cassandra_submit, .make_ready = make_ready,     \
         .apply_whole = ph_cassandra_apply_whole, .set_companion = set_companion, .waiting = waiting,     \
         .remote_stats = remote_stats, .measure = ph_cassandra_measure, .close = close_engine,            \
-        .message_clock_offset_us = (is_lwt) ? ph_cassandra_clock_offset_us : NULL,                       \
         .clock_offset_us = ph_cassandra_clock_offset_us, .datacenters = ph_cassandra_datacenters,        \
         .skip_numbers = skip_numbers, .grace_seconds = ph_cassandra_grace_seconds,                       \
         .lock_out = ph_cassandra_lock_out, .admit_holds = ph_cassandra_admit_holds,                      \

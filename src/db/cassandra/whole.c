@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "db/cassandra/engine.h"
+#include "db/cluster.h"
 #include "net/pool.h"
 
 struct whole {
@@ -46,7 +47,7 @@ static int make_request(struct whole *whole, const struct ph_plan_entry *entry, 
 
 static int build(struct whole *whole, const struct ph_plan *plan, struct ph_error *err)
 {
-    uint64_t now_us = ph_real_us(whole->engine->db.clock);
+    uint64_t now_us = ph_db_message_time_us(&whole->engine->db);
     struct ph_cassandra_request **last = &whole->first;
     int result = PH_OK;
     for (const struct ph_plan_entry *entry = plan->first; entry != NULL && result == PH_OK;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "db/cluster.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/mend.h"
@@ -213,7 +214,7 @@ static int restore_maildrop(struct settling *s, struct ph_error *err)
     struct ph_plan plan;
     struct listings found;
     ph_plan_init(&plan, &s->arena);
-    plan.time_us = ph_real_us(s->mailboxes->clock); /* so that an expunge during the reads wins */
+    plan.time_us = ph_db_message_time_us(s->mailboxes->db); /* so that an expunge during the reads wins */
     const bool was_everywhere = ph_db_set_everywhere(true);
     const int result = read_listings(s, &found, err);
     (void)ph_db_set_everywhere(was_everywhere);

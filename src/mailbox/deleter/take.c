@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "db/cluster.h"
 #include "mailbox/deleter/deleter-private.h"
 #include "mailbox/email/email_index.h"
 #include "mailbox/email/threads.h"
@@ -236,7 +237,7 @@ static void add_deletion(const struct taking *taking)
     };
     struct ph_plan_entry **first = plan->last;
     ph_store_deletion_put(plan, &watch->deletion);
-    unlist(taking, ph_uuid_unix_us(&watch->deletion.id));
+    unlist(taking, ph_db_message_time_us(mailboxes->db));
     ph_plan_keep_together(*first);
     ph_plan_hook_add(plan, &watch->hook);
     ph_news_expunged(mailboxes, plan, &taking->from->id, gone, count, NULL);

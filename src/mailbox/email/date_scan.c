@@ -12,6 +12,7 @@
 
 #include "base/hash_index.h"
 #include "base/mem.h"
+#include "db/cluster.h"
 #include "mailbox/background.h"
 #include "mailbox/email/email_index-private.h"
 #include "mailbox/mailbox-private.h"
@@ -69,7 +70,7 @@ struct ph_date_scan *ph_date_scan_new(struct ph_mailboxes *mailboxes, const stru
         .rows = rows,
         .cursors = ph_zalloc((count + 1) * sizeof *scan->cursors),
         .reading = ph_alloc((count + 1) * sizeof(struct cursor *)),
-        .settled_us = ph_real_us(mailboxes->clock) - ((uint64_t)SETTLED_SECONDS * 1000000),
+        .settled_us = ph_db_message_time_us(mailboxes->db) - ((uint64_t)SETTLED_SECONDS * 1000000),
     };
     for (size_t i = 0; i < count; i++) {
         scan->cursors[i].from =

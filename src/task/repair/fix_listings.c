@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "db/cluster.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/deferred/list_floor.h"
@@ -203,7 +204,7 @@ static uint64_t timestamp_for(const struct look *look, const struct ph_message_s
     enum { STEP_US = 1000, STEP_BITS = 3 };
     return look->round + 1 < ROUNDS_MAX
                ? truth->row.written_us + ((uint64_t)STEP_US << STEP_BITS * look->round)
-               : ph_real_us(look->fix->run.options->clock);
+               : ph_db_message_time_us(look->fix->run.options->db);
 }
 
 static int mend_batch(struct look *look, const struct ph_message_state *truths, struct ph_error *err)

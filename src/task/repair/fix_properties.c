@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/repair/fix_properties.h"
 
+#include "db/cluster.h"
 #include "store/cluster/fill_time.h"
 #include "store/message/properties.h"
 #include "task/repair/repair-private.h"
@@ -65,7 +66,7 @@ static int fill(const struct ph_repair_options *options, const struct ph_message
                 struct ph_arena *arena, bool *exists, bool *out_is_filled, struct ph_error *err)
 {
     for (unsigned attempt = 0;; attempt++) {
-        const uint64_t at_us = ph_fill_time_us(attempt, row->written_us, ph_real_us(options->clock));
+        const uint64_t at_us = ph_fill_time_us(attempt, row->written_us, ph_db_message_time_us(options->db));
         struct ph_properties_row stored;
         int result = ph_store_properties_get(options->db, &row->message_id, &stored, exists, err);
         *out_is_filled = result == PH_OK && *exists && stored.has_properties;
