@@ -201,6 +201,20 @@ static int remove_if_empty(struct ph_mailboxes *mailboxes, const struct ph_acces
     return mailboxes->backend->remove_mailbox(mailboxes, row, err);
 }
 
+/* Another server may have deleted the mailbox at the same time, and reported success. So a deletion that has failed with FAILURE is
+ * undone only if its client was refused, or if messages remain. The last step completes any other. */
+static bool must_reopen(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, int failure)
+{
+    struct ph_mailbox_row own = {.id = row->id};
+    struct ph_error ignored = {0};
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const bool is_refused = failure != PH_EUNKNOWN_OUTCOME &&
+                            ph_store_mailbox_get_by_id(mailboxes->db, &arena, &own, &ignored) != PH_ENOTFOUND;
+    ph_arena_fini(&arena);
+    return is_refused || ph_mailbox_check_empty(mailboxes, &row->id, &ignored) == PH_ECONFLICT;
+}
+
 /* Turns new mail away, and runs DELETE. A listing reopens a mailbox whose deletion takes minutes, so that one is closed again. */
 static int close_and(int (*delete)(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                                    const struct ph_mailbox_row *row, struct ph_error *err),
@@ -222,7 +236,7 @@ static int close_and(int (*delete)(struct ph_mailboxes *mailboxes, const struct 
     if (result == PH_OK) {
         (void)!ph_catalog_settle(mailboxes, row->user, NULL,
                                  &ignored); /* a concurrent rename has given it another name */
-    } else {
+    } else if (must_reopen(mailboxes, row, result)) {
         (void)!ph_catalog_reopen(mailboxes, row, &ignored);
     }
     return result;
