@@ -91,9 +91,9 @@ static int catch_up(struct ph_change_log *log, const struct ph_change_followup *
     return result;
 }
 
-/* A server that stops may not have settled a write with an unknown outcome, so it leaves that to the readers. */
-static int perform(struct ph_change_log *log, const struct ph_change_followup *followup, bool is_stopping,
-                   struct ph_error *err)
+/* A write with an unknown outcome may be on a single replica, and become visible only after this server has settled it or stopped.
+ * So the readers, who may be the first to see it, settle it too. */
+static int perform(struct ph_change_log *log, const struct ph_change_followup *followup, struct ph_error *err)
 {
     bool is_needed = true;
     int result = PH_OK;
@@ -104,7 +104,7 @@ static int perform(struct ph_change_log *log, const struct ph_change_followup *f
     }
     return result == PH_OK && is_needed
                ? ph_change_log_write(log, &followup->account, followup->changes, followup->count,
-                                     is_stopping && followup->kind == PH_FOLLOWUP_UNKNOWN, err)
+                                     followup->kind == PH_FOLLOWUP_UNKNOWN, err)
                : result;
 }
 
@@ -128,7 +128,7 @@ static void drain(void *ctx)
     for (struct ph_change_followup *followup = pop(log, UINT64_MAX); followup != NULL;
          followup = pop(log, UINT64_MAX)) {
         pthread_mutex_unlock(&log->lock);
-        has_failed = has_failed || perform(log, followup, true, &(struct ph_error){0}) != PH_OK;
+        has_failed = has_failed || perform(log, followup, &(struct ph_error){0}) != PH_OK;
         pthread_mutex_lock(&log->lock);
         log->dropped_changes += has_failed ? followup->count : 0;
         free(followup);
@@ -142,7 +142,7 @@ static int perform_or_delay(struct ph_change_log *log, struct ph_change_followup
                             struct ph_error *err)
 {
     pthread_mutex_unlock(&log->lock);
-    const int result = perform(log, followup, false, err);
+    const int result = perform(log, followup, err);
     pthread_mutex_lock(&log->lock);
     if (result == PH_OK) {
         free(followup);

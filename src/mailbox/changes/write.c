@@ -81,7 +81,7 @@ static void finish(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     if (entry->time_us == 0 || ph_db_is_derived_idle(log->mailboxes->db)) {
         return;
     }
-    if (result == PH_OK) {
+    if (result == PH_OK && !entry->is_unfinished) {
         atomic_store(&log->finished[entry->last_us % PH_CHANGE_FINISHED_SLOTS], entry->last_us);
     }
     const bool is_slow = result == PH_OK && ph_change_log_now_us(log) - entry->time_us > PH_CHANGE_SLOW_US;
