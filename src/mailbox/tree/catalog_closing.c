@@ -8,6 +8,7 @@
 #include "base/thread.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/hidden.h"
+#include "mailbox/name.h"
 #include "mailbox/news.h"
 #include "mailbox/tree/mailbox_delete-private.h"
 #include "mailbox/tree/retired_ids.h"
@@ -63,6 +64,8 @@ static int restore(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const 
         ph_store_mailbox_add(&plan, &own, 0);
     }
     if (result == PH_OK) {
+        /* A rename may not have replicated yet. Without a name in the catalog, listings read the own row until all datacenters agree. */
+        own.name = ph_mailbox_name_is_inbox(own.name) ? own.name : PH_BYTES("");
         ph_catalog_put(mailboxes, owner, &own, &plan);
         ph_catalog_remove_closed(owner, &row->id, &plan);
         result = ph_db_apply(mailboxes->db, &plan, err);
