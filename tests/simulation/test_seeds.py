@@ -7,7 +7,7 @@ import shlex
 import subprocess
 
 import pytest
-from simulating import known
+from simulating import harsh, known
 from simulating.runs import ROOT, Plan, PlanError
 
 from support import checkers
@@ -34,6 +34,15 @@ def test_the_seeds_cover_every_kind_of_site(simulator):
     sites = [simulator.draw(seed).site for seed in SEEDS[:80]]
     assert {(site["profile"], site["nodes"]) for site in sites} == {(profile, nodes) for profile in PROFILES for nodes in "13"}
     assert {site["servers"] for site in sites} == set("234")
+
+
+def test_a_harsh_plan_has_the_same_steps_and_more_faults(simulator):
+    plan = simulator.draw(1)
+    harder = harsh.harden(plan, 1)
+    added = [step for step in harder.steps if step not in plan.steps]
+    assert [step for step in harder.steps if step in plan.steps] == list(plan.steps) and harder == harsh.harden(plan, 1)
+    assert len(added) > len(plan.steps) / 10 and {step.action for step in added} <= set(harsh.FAULTS)
+    assert simulator.run(harder).violations == []
 
 
 @pytest.mark.parametrize("profile", PROFILES)
