@@ -284,8 +284,13 @@ int ph_name_lease(const struct ph_admin *admin, struct ph_bytes name, const stru
     struct ph_name_claim claim = {
         .admin = admin, .space = PH_BYTES("#lease"), .id = *holder, .seconds = LEASE_SECONDS};
     ph_array_push(&claim.names, name);
-    const uint64_t until_us = ph_mono_us(admin->clock) + (LEASE_LOOKS * (uint64_t)PAUSE_US);
-    const int result = is_held ? acquire(&claim, PH_CLAIM_OR_LOCALLY, until_us, err) : PH_OK;
+    const uint64_t wait_us = LEASE_LOOKS * (uint64_t)PAUSE_US;
+    int result =
+        is_held ? acquire(&claim, PH_CLAIM_OR_LOCALLY, ph_mono_us(admin->clock) + wait_us, err) : PH_OK;
+    /* Two rivals that run in step can see each other at every look. The earlier one waits longer, so that it is not refused too. */
+    if (result == PH_EBUSY && !claim.has_earlier_rival) {
+        result = acquire(&claim, PH_CLAIM_OR_LOCALLY, ph_mono_us(admin->clock) + (2 * wait_us), err);
+    }
     if (!is_held || result == PH_EBUSY) {
         (void)write_rows(&claim, false, false, &(struct ph_error){0}); /* otherwise it lapses */
     }
