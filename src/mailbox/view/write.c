@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/cluster.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/changes/intent.h"
 #include "mailbox/deleter/deleter.h"
@@ -347,7 +348,7 @@ static bool build_store(struct ph_view_writer *change, struct ph_error *err, int
                     .modseq = now->modseq},
             .has_modseq = true,
         };
-        ph_store_message_state_set_flags(&change->plan, &seen, &flags, ph_real_us(mailboxes->clock),
+        ph_store_message_state_set_flags(&change->plan, &seen, &flags, ph_db_message_time_us(mailboxes->db),
                                          slots + 2 * count);
         if (items[count].is_undeleted && now->modseq > hidden_modseq) {
             hidden_modseq = now->modseq;
