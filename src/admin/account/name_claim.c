@@ -287,7 +287,7 @@ int ph_name_lease(const struct ph_admin *admin, struct ph_bytes name, const stru
     const uint64_t wait_us = LEASE_LOOKS * (uint64_t)PAUSE_US;
     int result =
         is_held ? acquire(&claim, PH_CLAIM_OR_LOCALLY, ph_mono_us(admin->clock) + wait_us, err) : PH_OK;
-    /* Two rivals that run in step can see each other at every look. The earlier one waits longer, so that it is not refused too. */
+    /* Two commands that retry at the same times can block each other until both give up. So the earlier one waits longer. */
     if (result == PH_EBUSY && !claim.has_earlier_rival) {
         result = acquire(&claim, PH_CLAIM_OR_LOCALLY, ph_mono_us(admin->clock) + (2 * wait_us), err);
     }
