@@ -5,14 +5,12 @@
  */
 #include "base/array.h"
 #include "mailbox/changes/log-private.h"
-#include "mailbox/message/unfinished.h"
 
 enum { PLAN_US = 10 * 1000 * 1000 }; /* time for a running plan to end */
 
-static void settle(struct ph_change_log *log, const struct ph_change_row *row,
-                   const struct ph_unfinished *write)
+void ph_change_write_settle(struct ph_change_log *log, uint64_t time_us, const struct ph_unfinished *write)
 {
-    const uint64_t due_us = row->time_us + PLAN_US;
+    const uint64_t due_us = time_us + PLAN_US;
     const uint64_t now_us = ph_change_log_now_us(log);
     if (now_us < due_us) {
         ph_unfinished_queue(log->mailboxes, write, (unsigned)((due_us - now_us) / 1000));
@@ -33,7 +31,7 @@ void ph_change_row_settle(struct ph_change_log *log, const struct ph_change_row 
         if (!has_more || !ph_uuid_eq(&change.mailbox, &write.mailbox) || expunged_us != write.expunged_us) {
             write.items = items.items;
             write.count = items.count;
-            settle(log, row, &write);
+            ph_change_write_settle(log, row->time_us, &write);
             items.count = 0;
             write = (struct ph_unfinished){.mailbox = change.mailbox, .expunged_us = expunged_us};
         }

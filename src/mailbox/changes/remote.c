@@ -89,6 +89,54 @@ static int compare_row(size_t index, const struct ph_message_state *state, void 
     return PH_OK;
 }
 
+/* Compares COUNT changes with the local primary rows, and keeps those that differ, and their messages in OUT_IDS. */
+static int keep_differing(struct ph_db *db, struct ph_change *changes, size_t *count, struct ph_uuid *out_ids,
+                          struct ph_arena *arena, struct ph_error *err)
+{
+    struct check check = {changes, ph_arena_zalloc(arena, *count + 1), ph_arena_zalloc(arena, *count + 1)};
+    for (size_t i = 0; i < *count; i++) {
+        out_ids[i] = changes[i].message;
+    }
+    const int result = ph_store_message_state_view(db, out_ids, *count, arena, compare_row, &check, err);
+    size_t kept = 0;
+    for (size_t i = 0; result == PH_OK && i < *count; i++) {
+        if (changes[i].kind == PH_CHANGE_EXPUNGED ? check.has_row[i] : !check.has_same_flags[i]) {
+            out_ids[kept] = out_ids[i];
+            changes[kept++] = changes[i];
+        }
+    }
+    *count = kept;
+    return result;
+}
+
+/* A row that outlives a replicated expunge may be a copy that the expunge did not see. Both share one maildrop row, which
+ * their writers restore unless they have crashed. */
+static int settle_surviving_rows(struct ph_change_log *log, struct ph_change *changes, size_t count,
+                                 struct ph_uuid *ids, struct ph_arena *arena, struct ph_error *err)
+{
+    size_t expunged = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (changes[i].kind == PH_CHANGE_EXPUNGED) {
+            changes[expunged++] = changes[i];
+        }
+    }
+    if (expunged == 0 || log->mailboxes->caps.has_conditional_copies) {
+        return PH_OK;
+    }
+    const int result = keep_differing(log->mailboxes->db, changes, &expunged, ids, arena, err);
+    struct ph_news_item *items = ph_arena_zalloc(arena, (expunged + 1) * sizeof *items);
+    for (size_t at = 0; at < expunged;) {
+        struct ph_unfinished write = {changes[at].mailbox, &items[at], .needs_all_datacenters = true};
+        uint64_t newest_us = 0;
+        for (; at < expunged && ph_uuid_eq(&changes[at].mailbox, &write.mailbox); at++, write.count++) {
+            items[at].id = changes[at].message;
+            newest_us = changes[at].time_us > newest_us ? changes[at].time_us : newest_us;
+        }
+        ph_change_write_settle(log, newest_us, &write);
+    }
+    return result;
+}
+
 static bool has_remote(const struct ph_change_page *page)
 {
     for (size_t i = 0; i < page->count; i++) {
@@ -122,28 +170,20 @@ int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid
     }
     struct ph_db *db = log->mailboxes->db;
     struct ph_change *changes = ph_arena_copy(arena, page->changes, page->count * sizeof *changes);
-    const size_t count = ph_changes_keep_last_remote(changes, page->count);
-    struct check check = {changes, ph_arena_zalloc(arena, count + 1), ph_arena_zalloc(arena, count + 1)};
+    size_t count = ph_changes_keep_last_remote(changes, page->count);
     struct ph_uuid *ids = ph_arena_alloc(arena, (count + 1) * sizeof *ids);
-    for (size_t i = 0; i < count; i++) {
-        ids[i] = changes[i].message;
+    const int result = keep_differing(db, changes, &count, ids, arena, err);
+    if (result != PH_OK) {
+        return result;
     }
-    const int result = ph_store_message_state_view(db, ids, count, arena, compare_row, &check, err);
-    size_t lagging = 0;
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        if (changes[i].kind == PH_CHANGE_EXPUNGED ? check.has_row[i] : !check.has_same_flags[i]) {
-            ids[lagging] = ids[i];
-            changes[lagging++] = changes[i];
-        }
+    if (ph_store_change_log_catch_up(db, ids, count, NULL, &(struct ph_error){0}) == PH_OK) {
+        return settle_surviving_rows(log, changes, count, ids, arena, err);
     }
-    struct ph_error ignored = {0};
-    if (ph_store_change_log_catch_up(db, ids, lagging, NULL, &ignored) != PH_OK) {
-        ph_change_followup_add(log, PH_FOLLOWUP_REPLICATION, account, 0, changes, lagging);
-        if (!page->has_more) {
-            repeat_remote(log, since, &page->next);
-        }
+    ph_change_followup_add(log, PH_FOLLOWUP_REPLICATION, account, 0, changes, count);
+    if (!page->has_more) {
+        repeat_remote(log, since, &page->next);
     }
-    return result;
+    return PH_OK;
 }
 
 struct covered {
