@@ -400,6 +400,7 @@ void sim_audit(void)
         (void)sim_admin(server, "queue release --all", NULL);
     }
     await_completion();
+    sim_sleep(SIM_GRACE); /* a leap would interrupt the deliveries that have just been released */
     sim_pass(SETTLING);
     /* The retry interval grows with a message's age, so mail that was paused for hours has the longest one. */
     if (sim_relay_last_deferral() >= resumed - SIM_MINUTE) {
