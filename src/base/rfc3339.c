@@ -21,13 +21,21 @@ static bool take_zone(struct ph_bytes text, int *out_minutes)
     return has_hours || ph_bytes_eq(text, PH_BYTES("Z"));
 }
 
+/* strptime accepts 31 days in every month, and timegm would move the rest into the next. */
+static bool is_existing_day(const struct tm *parts)
+{
+    struct tm day = {.tm_year = parts->tm_year, .tm_mon = parts->tm_mon, .tm_mday = parts->tm_mday};
+    (void)timegm(&day);
+    return day.tm_mon == parts->tm_mon;
+}
+
 bool ph_rfc3339_parse(const char *text, int64_t *out_unix_ms, int *out_zone_minutes)
 {
     struct tm parts = {0};
     const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &parts);
     int64_t fraction_ms = 0;
     int zone_minutes;
-    if (rest == NULL) {
+    if (rest == NULL || !is_existing_day(&parts)) {
         return false;
     }
     if (*rest == '.') {
