@@ -68,6 +68,11 @@ def test_wrong_usage_changes_nothing(offline: Store) -> None:
     assert not path.exists()
 
 
+def test_verifying_a_missing_generation_fails(offline: Store, directory: pathlib.Path) -> None:
+    result = offline.cli("backup", directory, "--verify", "--generation", "2001-01-01T00-00-00Z", check=False)
+    assert result.returncode == 67 and b"has no generation 2001-01-01" in result.stderr
+
+
 def test_prune_removes_only_unused_shared_files(offline: Store, directory: pathlib.Path) -> None:
     assert offline.json("backup", directory, "--keep", 9)["new_files"] == 3, "the database, the open segment and site.json"
     (directory / "segments/00000009-0000000000000001.seg").write_text("from an interrupted backup")

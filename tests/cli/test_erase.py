@@ -228,6 +228,18 @@ def test_an_index_that_is_turned_off_is_removed():
         assert not list(site.server.data_dir.glob("text-index.db*"))
 
 
+def test_a_segment_that_the_database_lacks_is_reported_and_kept():
+    with serving(rounds=2) as site:
+        server = site.server
+        server.stop()
+        stray = server.data_dir / "segments" / "00000900.seg"
+        stray.write_bytes(max(stray.parent.iterdir(), key=lambda path: path.stat().st_size).read_bytes())
+        [left] = [item for item in erase(server, code=65) if item["state"] == "left"]
+        assert stray.name in left["detail"] and "the database does not know it" in left["detail"]
+        stray.unlink()
+        erase(server)
+
+
 @pytest.mark.unencrypted
 def test_a_damaged_segment_is_reported_until_its_message_is_deleted():
     with serving(rounds=2) as site:

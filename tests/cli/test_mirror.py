@@ -20,6 +20,7 @@ import threading
 import pytest
 
 from support.account import Account
+from support.damage import flip, rows
 from support.dns import NameServer
 from support.encryption import refusing_relay
 from support.metrics import metrics_of
@@ -249,6 +250,21 @@ def test_a_key_that_only_root_can_read_is_copied_and_an_unreadable_file_is_named
 
 def test_a_planned_switch_and_the_way_back(stack):
     check_switch_and_way_back(*pair(stack))
+
+
+def test_a_planned_switch_stops_at_a_message_that_cannot_be_copied(stack):
+    primary, mirror = following(stack)
+    mirror.stop()
+    Account(primary, ALICE, PASSWORD).deliver(letter("damaged", 5000))
+    primary.stop()
+    [(number, offset, length)] = rows(primary, "SELECT segment, offset, length FROM blobs ORDER BY segment DESC, offset DESC LIMIT 1")
+    flip(primary.data_dir / "segments" / f"{number:08}.seg", offset + length // 2)
+    primary.run("mirror", "handover")
+    refusal = mirror.refusal("mirror", "promote", "--planned")
+    assert "cannot be read in the source" in refusal and "nothing was switched" in refusal
+    assert "mirror" in mirror.refusal("serve")
+    primary.stop()
+    assert Account(primary.start(), ALICE, PASSWORD).count() == len(messages(mirror)) + 1
 
 
 def identity_of(server):

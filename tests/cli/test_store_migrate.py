@@ -14,6 +14,7 @@ from support.encryption import refusing_relay
 from support.smtp_sink import Sink
 from support.store_migration import (
     ALICE,
+    BOB,
     DOMAIN,
     PASSWORD,
     check_old_jmap_state,
@@ -156,6 +157,32 @@ def test_wrong_targets_are_refused(stack, source):
     migrate(used, target)
     assert "a copy of another store" in refusal(source, target)
     assert source.cli("store", "migrate", check=False).returncode == 64
+
+
+def test_a_target_with_only_queued_mail_is_refused(stack, source):
+    target = store(stack, refusing_relay(stack))
+    target.start().cli("sendmail", "-f", "root@example.net", "far@example.net", stdin=letter("queued"))
+    target.stop()
+    assert "holds other data" in refusal(source, target)
+    assert "far@example.net" in target.cli("queue", "list").stdout.decode()
+
+
+def test_an_import_continues_in_the_new_store(stack, source, tmp_path):
+    def mail(*uids):
+        return b"From x Sun Nov 22 20:35:00 2026\nX-IMAP: 1700000000 9\nSubject: FOLDER INTERNAL DATA\n\nx\n\n" + b"".join(
+            b"From x Sun Nov 22 20:35:00 2026\nX-UID: %d\nSubject: %d\n\nText.\n\n" % (uid, uid) for uid in uids)  # fmt: skip
+
+    path, target = tmp_path / "mbox", store(stack)
+    source.user_add(BOB, PASSWORD)
+    source.stop()
+    path.write_bytes(mail(3))
+    source.cli("import", BOB, path)
+    migrate(source, target)
+    path.write_bytes(mail(3, 7))
+    target.cli("import", BOB, path)
+    with imap(target.start(), BOB) as client:
+        client.select(b"INBOX")
+        assert client.search(b"UID SEARCH ALL") == [3, 7]
 
 
 def test_no_server_starts_on_an_unfinished_target(stack, source):

@@ -277,3 +277,25 @@ def test_a_vault_is_limited_unless_it_is_held():
         assert churn(AMY) == churn(BEA) == list(range(12))
         assert {event["user"] for event in server.events("vault-trimmed")} == {AL}
         until(lambda: metrics_of(server).get("posthouse_legal_hold_bytes") > 12 * 9000)
+
+
+def test_one_deletion_makes_room_in_the_vaults_of_several_folders():
+    def delete(folder, subject, lines):
+        with imaplib.IMAP4(*server.address("imap", "none")) as client:
+            client.login(AL, PASSWORD)
+            client.create(folder)
+            client.select(folder)
+            assert client.append(folder, "(\\Deleted)", None, b"Subject: %d\r\n\r\n" % subject + b"A line.\r\n" * lines)[0] == "OK"
+            assert client.expunge()[0] == "OK"
+
+    def kept():
+        return sorted(int(item["subject"]) for item in json.loads(server.cli("--json", "deleted", "list", AL).stdout))
+
+    with serving({"vault": {"days": 30, "quota_percent": 100}}) as server:
+        server.cli("domain", "set", "acme.test", "--total-bytes", "50000")
+        for number in range(5):
+            delete(("One", "Two")[number % 2], number, 1000)
+        assert kept() == [0, 1, 2, 3, 4]
+        delete("One", 5, 3000)
+        assert kept() == [3, 4, 5]
+        assert [event["messages"] for event in server.events("vault-trimmed")] == ["3"]

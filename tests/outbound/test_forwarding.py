@@ -49,6 +49,8 @@ def test_bounces_of_forwarded_mail_return_through_srs(forwarder, sink):
     with connection(forwarder) as client:
         assert rcpt_code(client, first.sender.replace("Carol", "victim"), "") == 550
         assert rcpt_code(client, first.sender, "spammer@example.com") == 550
+        for bouncer in ("MAILER-DAEMON", "postmaster", "double-bounce"):
+            assert rcpt_code(client, first.sender, f"{bouncer}@example.com") == 250
         assert rcpt_code(client, first.sender.lower(), "") == 250
         for number in range(len(senders)):
             assert rcpt_code(client, forwarded[f"mail {number}"].sender, "") == 250

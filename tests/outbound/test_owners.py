@@ -101,6 +101,15 @@ def test_nothing_automatic_leaves_for_a_suspended_owner(site):
     assert outside(site) == [(PARTNER, "for the leaver")]
 
 
+def test_a_catch_all_gives_no_right_to_send_as_an_alias_of_another_domain(site):
+    boss, unknown = "boss@example.org", f"unknown@{ACME}"
+    run(site, f"domain set all --isolation off\nalias add {LIST} {AL}\nalias add @{ACME} {LIST}\nalias add {boss} {unknown}")
+    assert receive(site, boss, "caught") == OK
+    assert site.send(unknown, [HOME], letter("own domain", unknown), AL)[:9] == OK
+    assert site.send(boss, [HOME], letter("other domain", boss), AL)[:9] == "550 5.7.1"
+    assert outside(site) == [(HOME, "own domain")]
+
+
 def test_a_held_forward_is_not_the_only_copy(site):
     forward(site, BEA, SLOW)
     site.put_script(BEN, f'redirect "{BEA}";')
