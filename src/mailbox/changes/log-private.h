@@ -99,11 +99,10 @@ bool ph_change_row_is_done(struct ph_change_log *log, const struct ph_change_row
 
 /* ---- abandoned.c ---- */
 
-/* Settles the messages of ROW, which is not done: its writer may have been killed. Blocks, unless the plan may still be running. */
-void ph_change_row_settle(struct ph_change_log *log, const struct ph_change_row *row);
-
 /* Settles WRITE, which was logged at TIME_US, now or as soon as its plan must have ended. Blocks. */
 void ph_change_write_settle(struct ph_change_log *log, uint64_t time_us, const struct ph_unfinished *write);
+/* Settles the messages of ROW, which is not done: its writer may have been killed. Blocks, unless the plan may still be running. */
+void ph_change_row_settle(struct ph_change_log *log, const struct ph_change_row *row);
 /* Does that for the rows of WINDOW that are not done. */
 int ph_change_window_settle(struct ph_change_log *log, const struct ph_uuid *account,
                             const struct ph_change_window *window, struct ph_error *err) PH_MUST_USE;
