@@ -163,7 +163,7 @@ def test_a_target_with_only_queued_mail_is_refused(stack, source):
     target = store(stack, refusing_relay(stack))
     target.start().cli("sendmail", "-f", "root@example.net", "far@example.net", stdin=letter("queued"))
     target.stop()
-    assert "holds other data" in refusal(source, target)
+    assert "holds other data (queued mail)" in refusal(source, target)
     assert "far@example.net" in target.cli("queue", "list").stdout.decode()
 
 
