@@ -48,7 +48,8 @@ def sanitizer_env(kind: str, reports: object = None) -> dict[str, str]:
     common = f":log_path={reports}" if reports else ""
     return {
         "asan": {
-            "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1" + common,
+            # Some tests preload a library, which then precedes the sanitizer's.
+            "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:verify_asan_link_order=0" + common,
             "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1" + common,
         },
         "tsan": {"TSAN_OPTIONS": f"halt_on_error=1:second_deadlock_stack=1:suppressions={ROOT}/tests/support/tsan.supp" + common},
