@@ -156,6 +156,10 @@ static int take_line(struct ph_admin_client *client, const json_t *line, const s
                      json_t **out_result, struct ph_error *err)
 {
     json_t *item = json_object_get(line, "item");
+    if (json_object_get(item, "progress") != NULL) {
+        int result = sink->progress == NULL ? PH_OK : sink->progress(sink->ctx, item, err);
+        return result == PH_OK ? 1 : result;
+    }
     if (item != NULL) {
         int result = sink->item(sink->ctx, item, err);
         return result == PH_OK ? 1 : result;

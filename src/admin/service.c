@@ -143,7 +143,7 @@ static enum ph_step run(struct ph_conn *conn)
         .content = session->content.size > 0 ? &session->content : NULL,
         .holds_segments = &session->holds_segments,
     };
-    const struct ph_admin_sink sink = {session, sink_item, sink_octets};
+    const struct ph_admin_sink sink = {session, sink_item, sink_octets, sink_item};
     struct ph_error err = {0};
     json_t *done = NULL;
     uint64_t began_us = ph_mono_us(ph_conn_clock(conn));

@@ -31,11 +31,10 @@ int ph_api_operation_repeatable(struct ph_api_call *call)
     return ph_api_run_repeatable(call, call->route->operation, is_removal ? PH_ENOTFOUND : PH_ECONFLICT);
 }
 
-/* A long operation reports its progress between its items. */
 static json_t *as_listed(struct ph_api_call *call, const json_t *item)
 {
     (void)call;
-    return json_object_get(item, "progress") == NULL ? json_deep_copy(item) : NULL;
+    return json_deep_copy(item);
 }
 
 int ph_api_operation_items(struct ph_api_call *call)

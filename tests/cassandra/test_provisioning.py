@@ -8,8 +8,6 @@ from support.posthouse import Server
 from support.provisioning import EVERYTHING, apply, commands, dump
 from support.process import until
 
-pytestmark = [pytest.mark.founding, pytest.mark.long]
-
 
 @pytest.mark.parametrize("profile", ["lwt-free", "lwt"])
 def test_a_file_is_applied_once_in_a_cluster(make_keyspace, profile):

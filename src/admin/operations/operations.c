@@ -281,7 +281,9 @@ int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user)
     return result == PH_OK ? ph_user_check(op->admin->accounts, *out_user, op->err) : result;
 }
 
-int ph_op_item(struct ph_operation *op, json_t *item)
+/* Takes the reference to ITEM. */
+static int give(struct ph_operation *op, int (*take)(void *ctx, json_t *item, struct ph_error *err),
+                json_t *item)
 {
     /* The items of an operation that reads mail are the mail of the caller's own user. */
     if (ph_grant_is_limited(op->request->grant) && !ph_op_has_flag(op->request->operation, PH_OP_READS)) {
@@ -289,9 +291,14 @@ int ph_op_item(struct ph_operation *op, json_t *item)
         json_decref(item);
         item = redacted;
     }
-    int result = op->sink->item(op->sink->ctx, item, op->err);
+    int result = take(op->sink->ctx, item, op->err);
     json_decref(item);
     return result;
+}
+
+int ph_op_item(struct ph_operation *op, json_t *item)
+{
+    return give(op, op->sink->item, item);
 }
 
 bool ph_op_is_time_to_tell(struct ph_operation *op)
@@ -306,6 +313,10 @@ bool ph_op_is_time_to_tell(struct ph_operation *op)
 
 int ph_op_went_on(struct ph_operation *op, const struct ph_op_progress *progress)
 {
+    if (op->sink->progress == NULL) {
+        json_decref(progress->figures);
+        return PH_OK;
+    }
     json_t *item = json_pack("{s:o, s:I}", "progress", progress->figures, "done", (json_int_t)progress->done);
     if (progress->of > 0) {
         json_object_set_new(item, "of", json_integer((json_int_t)progress->of));
@@ -314,7 +325,7 @@ int ph_op_went_on(struct ph_operation *op, const struct ph_op_progress *progress
         double part = progress->of > 0 ? (double)progress->done / (double)progress->of : progress->part;
         json_object_set_new(item, "part", json_real(part));
     }
-    return ph_op_item(op, item);
+    return give(op, op->sink->progress, item);
 }
 
 void ph_op_arrived(struct ph_operation *op, const struct ph_op_progress *progress)

@@ -124,6 +124,8 @@ struct ph_admin_sink {
     void *ctx;
     int (*item)(void *ctx, json_t *item, struct ph_error *err);
     int (*octets)(void *ctx, struct ph_bytes octets, struct ph_error *err);
+    /* May be NULL. Any operation that takes more than a second can call it. REPORT has the member "progress", which no item has. */
+    int (*progress)(void *ctx, json_t *report, struct ph_error *err);
 };
 
 /* *OUT_RESULT is an object that the caller releases; NULL where it fails. */

@@ -37,34 +37,39 @@ struct ph_task_run {
 
 /* ---- What the operation says ---- */
 
-static void take_progress(struct ph_task_run *run, json_t *item)
+/* Unlocks RUN, and fails if the task is to stop. */
+static int end_call(struct ph_task_run *run, struct ph_error *err)
 {
-    double part = json_real_value(json_object_get(item, "part"));
+    bool is_unwanted = run->is_unwanted;
+    run->was_refused = run->was_refused || is_unwanted;
+    pthread_mutex_unlock(&run->lock);
+    /* No class that an operation would wait out. */
+    return is_unwanted ? ph_fail(err, PH_ECONFLICT, "the task was asked to stop") : PH_OK;
+}
+
+static int take_progress(void *ctx, json_t *report, struct ph_error *err)
+{
+    struct ph_task_run *run = ctx;
+    double part = json_real_value(json_object_get(report, "part"));
+    pthread_mutex_lock(&run->lock);
     if (part > 0 && run->first_told_us == 0) {
         run->first_told_us = ph_mono_us(run->options.admin->clock);
         run->first_part = part;
     }
     json_decref(run->progress);
-    run->progress = json_incref(item);
+    run->progress = json_incref(report);
+    return end_call(run, err);
 }
 
 static int take_item(void *ctx, json_t *item, struct ph_error *err)
 {
     struct ph_task_run *run = ctx;
     pthread_mutex_lock(&run->lock);
-    if (json_object_get(item, "progress") != NULL) {
-        take_progress(run, item);
-    } else {
-        run->finding_count++;
-        if (json_array_size(run->findings) < FINDINGS_KEPT) {
-            json_array_append(run->findings, item);
-        }
+    run->finding_count++;
+    if (json_array_size(run->findings) < FINDINGS_KEPT) {
+        json_array_append(run->findings, item);
     }
-    bool is_unwanted = run->is_unwanted;
-    run->was_refused = run->was_refused || is_unwanted;
-    pthread_mutex_unlock(&run->lock);
-    /* No class that an operation would wait out. */
-    return is_unwanted ? ph_fail(err, PH_ECONFLICT, "the task was asked to stop") : PH_OK;
+    return end_call(run, err);
 }
 
 static int take_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
@@ -155,7 +160,7 @@ static void thread_main(void *arg)
                                              .by = &by,
                                              .actor = run->actor,
                                              .grant = domains == NULL ? NULL : &grant};
-    const struct ph_admin_sink sink = {run, take_item, take_octets};
+    const struct ph_admin_sink sink = {run, take_item, take_octets, take_progress};
     struct ph_error err = {0};
     json_t *answer = NULL;
     int result = ph_admin_run(run->options.admin, &request, &sink, &answer, &err);

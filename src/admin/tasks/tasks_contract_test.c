@@ -313,6 +313,39 @@ static void the_time_of_the_last_erasure_needs_no_dry_run(void **state)
     json_decref(arguments);
 }
 
+static int refuse_progress(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)ctx;
+    (void)err;
+    assert_null(json_object_get(item, "progress"));
+    return PH_OK;
+}
+
+static int count_report(void *ctx, json_t *report, struct ph_error *err)
+{
+    (void)err;
+    assert_non_null(json_object_get(report, "progress"));
+    ++*(unsigned *)ctx;
+    return PH_OK;
+}
+
+static void only_a_caller_that_asks_for_progress_gets_it(void **state)
+{
+    struct fixture *f = *state;
+    unsigned reports = 0;
+    json_t *arguments = json_object();
+    const struct ph_admin_request request = {.operation = operation, .arguments = arguments};
+    const struct ph_admin_sink sinks[] = {
+        {.item = refuse_progress}, {.ctx = &reports, .item = refuse_progress, .progress = count_report}};
+    for (size_t i = 0; i < sizeof sinks / sizeof sinks[0]; i++) {
+        json_t *answer = NULL;
+        assert_int_equal(ph_admin_run(&f->admin, &request, &sinks[i], &answer, &f->err), PH_OK);
+        json_decref(answer);
+    }
+    assert_true(reports > 0);
+    json_decref(arguments);
+}
+
 static void an_erasure_is_submitted_when_it_is_due(void **state)
 {
     struct fixture *f = *state;
@@ -517,6 +550,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(too_many_that_wait_are_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(history_ends_after_a_month, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_scrub_comes_round_by_itself, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_a_caller_that_asks_for_progress_gets_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_time_of_the_last_erasure_needs_no_dry_run, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_erasure_is_submitted_when_it_is_due, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_vault_is_purged_after_a_hold_although_it_is_off, set_up,

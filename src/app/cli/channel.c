@@ -192,6 +192,15 @@ static int own_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
     return result;
 }
 
+static int own_progress(void *ctx, json_t *report, struct ph_error *err)
+{
+    const struct own_sink *own = ctx;
+    leave_store(own->channel);
+    int result = own->sink->progress(own->sink->ctx, report, err);
+    enter_store(own->channel);
+    return result;
+}
+
 static int no_item(void *ctx, json_t *item, struct ph_error *err)
 {
     (void)ctx;
@@ -217,7 +226,8 @@ int ph_channel_ask(struct ph_channel *channel, const char *operation, json_t *ar
         result = ph_admin_ask(channel->client, &request, sink, out_result, err);
     } else {
         struct own_sink own = {channel, sink};
-        const struct ph_admin_sink outer = {&own, own_item, own_octets};
+        const struct ph_admin_sink outer = {&own, own_item, own_octets,
+                                            sink->progress == NULL ? NULL : own_progress};
         enter_store(channel);
         result = ph_admin_run(&channel->admin, &request, &outer, out_result, err);
         leave_store(channel);

@@ -42,15 +42,21 @@ static int note_damaged(void *ctx, json_t *item, struct ph_error *err)
     struct repair *r = ctx;
     struct ph_damaged_message message;
     if (!ph_damaged_from_json(item, &message)) {
-        return r->output.item(r->output.ctx, item, err); /* progress */
+        return ph_fail(err, PH_EBUG, "the response has an item that is not a damaged message");
     }
     ph_array_push(&r->damaged, message);
     return PH_OK;
 }
 
+static int show_progress(void *ctx, json_t *report, struct ph_error *err)
+{
+    const struct repair *r = ctx;
+    return r->output.progress(r->output.ctx, report, err);
+}
+
 static int list_damaged(struct repair *r, bool reads_all)
 {
-    const struct ph_admin_sink sink = {.ctx = r, .item = note_damaged};
+    const struct ph_admin_sink sink = {.ctx = r, .item = note_damaged, .progress = show_progress};
     json_t *answer = NULL;
     r->damaged.count = 0;
     const int result = ph_channel_ask(r->live, "check damaged", json_pack("{s:b}", "verify", reads_all), NULL,

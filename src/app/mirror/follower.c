@@ -275,7 +275,8 @@ static int erase(void *ctx, struct ph_error *err)
     json_t *answer = NULL;
     const struct ph_admin_request request = {
         .operation = "erase", .arguments = arguments, .actor = "task:mirror"};
-    const struct ph_admin_sink sink = {.ctx = f->erasures, .item = on_erasure_item};
+    const struct ph_admin_sink sink = {
+        .ctx = f->erasures, .item = on_erasure_item, .progress = on_erasure_item};
     const int result =
         ph_erasure_is_due(f->admin) ? ph_admin_run(f->admin, &request, &sink, &answer, err) : PH_OK;
     if (result != PH_OK) {

@@ -129,8 +129,10 @@ static void clear_progress(struct ph_output *output)
     output->has_progress = false;
 }
 
-static int print_progress(struct ph_output *output, const json_t *progress)
+static int print_progress(void *ctx, json_t *report, struct ph_error *err)
 {
+    struct ph_output *output = ctx;
+    (void)err;
     if (isatty(STDERR_FILENO) == 0) {
         return PH_OK;
     }
@@ -138,7 +140,7 @@ static int print_progress(struct ph_output *output, const json_t *progress)
     json_t *value = NULL;
     clear_progress(output);
     output->has_progress = true;
-    json_object_foreach((json_t *)progress, name, value)
+    json_object_foreach(json_object_get(report, "progress"), name, value)
     {
         char label[PH_OUTPUT_LABEL_BYTES];
         fprintf(stderr, "%s %lld  ", ph_output_label(name, label), (long long)json_integer_value(value));
@@ -149,10 +151,6 @@ static int print_progress(struct ph_output *output, const json_t *progress)
 static int print_item(void *ctx, json_t *item, struct ph_error *err)
 {
     struct ph_output *output = ctx;
-    const json_t *progress = json_object_get(item, "progress");
-    if (progress != NULL) {
-        return print_progress(output, progress);
-    }
     clear_progress(output);
     if (output->largest != NULL) {
         ph_largest_add(output->largest, ph_largest_count(output->call), item);
@@ -383,7 +381,7 @@ static void print_dkim_key(FILE *out, const json_t *key)
 
 struct ph_admin_sink ph_output_sink(struct ph_output *output)
 {
-    return (struct ph_admin_sink){output, print_item, print_octets};
+    return (struct ph_admin_sink){output, print_item, print_octets, print_progress};
 }
 
 void ph_output_end(struct ph_output *output, const json_t *result)
