@@ -37,9 +37,10 @@ static void test_addresses(void **state)
     ph_arena_init(&arena, 0);
     assert_true(ph_address_eq(PH_BYTES("ÜLLA@Müller.example"), PH_BYTES("u\u0308lla@XN--mller-kva.example")));
     assert_false(ph_address_eq(PH_BYTES("ülla@example.org"), PH_BYTES("ulla@example.org")));
-    assert_string_equal(ph_idna_address(PH_BYTES("ed@müller.example"), &arena).ptr,
+    assert_string_equal((const char *)ph_idna_address(PH_BYTES("ed@müller.example"), &arena).ptr,
                         "ed@xn--mller-kva.example");
-    assert_string_equal(ph_idna_address(PH_BYTES("ü@müller.example"), &arena).ptr, "ü@müller.example");
+    assert_string_equal((const char *)ph_idna_address(PH_BYTES("ü@müller.example"), &arena).ptr,
+                        "ü@müller.example");
     ph_arena_fini(&arena);
 }
 
