@@ -76,7 +76,9 @@ def test_every_answer_is_the_same_before_during_and_after(make_keyspace, shared_
         with connect(server, OLD) as client:
             with Costs(server).of() as cost:
                 assert fetch(client) == truth
-            assert {name for name in cost.names if name.startswith(("MESSAGE", "CONTENT", "IMAP_UID"))} == {"MESSAGE_ID_ROWS_SUMMARY"}
+            # The server reads the list of UIDs once more 30 seconds after the last change, which can fall into this FETCH.
+            names = cost.names.keys() - {"MESSAGE_ID_VIEW"}
+            assert {name for name in names if name.startswith(("MESSAGE", "CONTENT", "IMAP_UID"))} == {"MESSAGE_ID_ROWS_SUMMARY"}
             client.command(b"STATUS INBOX (MAILBOXID)")
             mailbox = uuid.UUID(client.lines[0].words[3][1][0].decode())
     for table in old_rows.TABLES:
