@@ -189,3 +189,21 @@ def test_a_uid_assignment_that_times_out_is_repeated_once(relayed, user):
         relayed.server.deliver(b"Subject: tea\r\n\r\nDarjeeling\r\n", user)
         imap.command(b"NOOP")
         assert imap.search(b"UID SEARCH ALL") == [1, 2]
+
+
+@pytest.mark.parametrize("relayed", ["deferred own"], indirect=True)
+def test_a_uid_assignment_is_repeated_as_long_as_another_server_wins(relayed, user):
+    """The third timeout has no winner, and the fourth is the second in a row without one."""
+    def compete():
+        if relayed.relay.attempts <= 2:
+            with Client(relayed.skewed.address("imap"), user, PASSWORD) as other:
+                other.select(b"INBOX")
+            relayed.skewed.deliver(b"Subject: tea\r\n\r\nDarjeeling\r\n", user)
+        return cql_relay.write_timeout()
+
+    relayed.server.deliver(b"Subject: tea\r\n\r\nAssam\r\n", user)
+    with (relayed.relay.failing(r"fullContentOctets = 0 .* IF modSeq", compete),
+          Client(relayed.server.address("imap"), user, PASSWORD) as imap):
+        imap.select(b"INBOX")
+        assert imap.search(b"UID SEARCH ALL") == [1, 2]
+        assert relayed.relay.attempts == 4

@@ -85,7 +85,8 @@ class CqlRelay:
             one.close()
 
     def hold(self, pattern, reply=None, after=0):
-        """Lets `after` requests whose CQL matches pass, and holds the next. The client gets the error `reply`, or no response."""
+        """Lets `after` requests whose CQL matches pass, and holds the next. The client gets the error `reply`, or no response.
+        A function as `reply` runs while the client waits, and returns the error."""
         with self.lock:
             self.pattern, self.reply, self.held, self.attempts = re.compile(pattern), reply, None, 0
             self.after, self.fails_all = after, False
@@ -179,8 +180,9 @@ class CqlRelay:
                 self.await_turn()
                 upstream.sendall(request)
             elif self.reply:
+                error = self.reply() if callable(self.reply) else self.reply
                 with sending:
-                    client.sendall(frame(version | 0x80, stream, ERROR, self.reply))
+                    client.sendall(frame(version | 0x80, stream, ERROR, error))
         upstream.shutdown(socket.SHUT_RDWR)
 
     def forward_responses(self, client, upstream, preparing, sending):

@@ -43,9 +43,10 @@ struct looking {
     struct ph_allot_rows marks; /* that nobody has counted */
     bool has_new;               /* messages without a UID */
     bool has_last_everywhere;
-    bool has_timed_out;  /* an assignment of this look had an unknown outcome */
-    size_t random_count; /* of strays that have a UID, and a random MODSEQ */
-    bool has_strays;     /* ph_allot_is_stray; only who reads all finds them */
+    bool has_timed_out;        /* an assignment of this look had an unknown outcome, */
+    uint64_t timed_out_modseq; /* when the counter was this */
+    size_t random_count;       /* of strays that have a UID, and a random MODSEQ */
+    bool has_strays;           /* ph_allot_is_stray; only who reads all finds them */
     bool
         lacks_batch; /* a full read had the own row without its batch, so a row may have a UID that it did not show */
     bool has_read_again;        /* because of that */
@@ -568,9 +569,11 @@ static enum outcome settle(struct looking *looking)
     if (result == PH_ECONFLICT) {
         return WAS_LATE;
     }
-    /* Paxos also times out when two servers compete. The next read shows which of them won. */
-    if (result == PH_EUNKNOWN_OUTCOME && !looking->has_timed_out) {
+    /* Paxos also times out when two servers compete. It is an outage only if the next read shows that neither won. */
+    if (result == PH_EUNKNOWN_OUTCOME &&
+        (!looking->has_timed_out || looking->known.modseq != looking->timed_out_modseq)) {
         looking->has_timed_out = true;
+        looking->timed_out_modseq = looking->known.modseq;
         return WAS_LATE;
     }
     ph_view_wait_begin(mailboxes, looking->view, &err);
