@@ -4,6 +4,7 @@
  *
  *     REQUESTS_STAY_LOCAL   what is asked of every datacenter is asked of its own alone, and so is consensus
  *     REQUESTS_SAY          "old|new", both of one length: statements are prepared with the second in place of the first
+ *     REQUESTS_BATCH_MS     every batch is sent this many milliseconds late
  *     REQUESTS_LEFT         names a file. From when that is there the process sends as many statements as it says, and is killed
  *                           in place of the next
  *
@@ -17,8 +18,17 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
-enum { CQL_PORT = 9042, VERSION = 4, HEADER_BYTES = 9, PREPARE = 0x09, EXECUTE = 0x0A, BATCH = 0x0D, HAS_SERIAL = 0x10 };
+enum {
+    CQL_PORT = 9042,
+    VERSION = 4,
+    HEADER_BYTES = 9,
+    PREPARE = 0x09,
+    EXECUTE = 0x0A,
+    BATCH = 0x0D,
+    HAS_SERIAL = 0x10
+};
 enum { LOCAL_QUORUM = 6, EACH_QUORUM = 7, SERIAL = 8, LOCAL_SERIAL = 9 };
 
 static bool is_of_cassandra(int fd)
@@ -112,6 +122,9 @@ ssize_t send(int fd, const void *buf, size_t len, int flags)
         }
         if (is_statement && getenv("REQUESTS_STAY_LOCAL") != NULL) {
             keep_local(opcode, body);
+        }
+        if (is_statement && opcode == BATCH && getenv("REQUESTS_BATCH_MS") != NULL) {
+            usleep(1000 * (useconds_t)atoi(getenv("REQUESTS_BATCH_MS")));
         }
         if (end <= len && opcode == PREPARE && getenv("REQUESTS_SAY") != NULL) {
             say_otherwise(body, end - at - HEADER_BYTES, getenv("REQUESTS_SAY"));

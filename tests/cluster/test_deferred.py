@@ -465,14 +465,15 @@ def test_who_leaves_no_mark_is_found_out(crowd, places):
 
 @pytest.mark.long
 def test_who_gives_numbers_behind_the_back_of_others_is_found_out(crowd, places):
-    """A batch applies though another came between."""
+    """A batch applies though another came between. Batches at the same moment mostly agree, so one server sends its own late."""
     crowd.deliver(places[0])
     await_all(crowd, places[0])
     deadline = time.monotonic() + REST_SECONDS
     found = []
     try:
         for place in places:
-            place.restart_with("requests.c", REQUESTS_SAY="AND uid = ? IF modSeq = ?|AND uid = ? IF modSeq >=?")
+            place.restart_with("requests.c", REQUESTS_SAY="AND uid = ? IF modSeq = ?|AND uid = ? IF modSeq >=?",
+                               REQUESTS_BATCH_MS=300 if place is places[0] else 0)
         with contextlib.suppress(AssertionError), crowd:  # a session may see for itself that a rule is broken
             while not found and time.monotonic() < deadline:
                 time.sleep(1)

@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import poplib
+import re
 import ssl
 import time
 import uuid
@@ -224,32 +225,36 @@ def test_a_right_is_withdrawn_before_it_has_arrived(cluster, session, accounts):
 
 @pytest.mark.long
 def test_a_deletion_that_is_killed_is_repeated(cluster, session, accounts):
-    """Behind each of its statements in turn. The row by its id goes well before the name: who brings mail in between writes it again."""
+    """After each of its statements in turn. A folder that still has its message is listed again within five minutes."""
     here, _ = accounts
     victim = ClusterServer(cluster, "dc1", 5, KEYSPACE, request_timeout_ms=REQUEST_TIMEOUT_MS)
     left, mbox = victim.directory / "requests-left", here.server.directory / "mbox"
     listed = spread(session, *LISTS)
-    states = []
+
+    def folders(server):
+        return set(re.findall(r"\bTea\d+", server.cli("mailbox", "list", here.user).stdout.decode()))
+
     with victim:
         victim.restart_with("requests.c", REQUESTS_LEFT=left)
         for statements in itertools.count():
             mbox.write_bytes(b"From a@example.net Thu Jan  1 00:00:00 2026\nSubject: %d\n\nAssam\n" % statements)
-            here.server.cli("import", "--mailbox", "Tea", "--format", "mbox", here.user, mbox)
+            here.server.cli("import", "--mailbox", f"Tea{statements}", "--format", "mbox", here.user, mbox)
             left.write_text(str(statements))
-            is_whole = victim.cli("mailbox", "delete", here.user, "Tea", check=False).returncode == os.EX_OK
+            is_whole = victim.cli("mailbox", "delete", here.user, f"Tea{statements}", check=False).returncode == os.EX_OK
             victim.kill9()
             left.unlink()
             victim.start()
-            states.append(tuple(any("Tea" in row for row in spread(session, table)) for table in ("mailboxpathv3", "mailbox")))
-            assert here.server.cli("mailbox", "delete", here.user, "Tea", check=False).returncode in (os.EX_OK, os.EX_NOUSER)
-            assert b"Tea" not in here.server.cli("mailbox", "list", here.user).stdout
-            assert spread(session, *LISTS) == listed
             if is_whole:
                 break
-    assert statements > 10
-    # Background requests count too, so a later run can be killed at an earlier statement.
-    assert list(dict.fromkeys(states)) == [(True, True), (True, False), (False, False)]
-    assert states.count((True, False)) > 2
+        assert statements > 10
+        at_once = folders(here.server)
+        victim.restart_with_clock(400)
+        later = set().union(*(folders(victim) for _ in range(statements)))  # one listing ends only a few deletions
+        assert at_once and at_once < later and f"Tea{statements}" not in later
+        for name in later:
+            victim.cli("mailbox", "delete", here.user, name)
+        assert folders(victim) == set()
+    assert spread(session, *LISTS) == listed
 
 
 def test_no_mailbox_is_deleted_while_the_link_is_down(cluster, session, accounts):
