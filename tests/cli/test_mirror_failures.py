@@ -45,6 +45,10 @@ def machines(stack, released=None):
     primary.domain_add(DOMAIN)
     for user in (ALICE, BOB):
         primary.user_add(user, PASSWORD)
+    with imap(primary, BOB) as client:  # each takes a UIDVALIDITY, so that of alice's INBOX is ahead of the clock
+        for number in range(10):
+            client.command(b"CREATE Spare%d" % number)
+            client.command(b"DELETE Spare%d" % number)
     Account(primary, ALICE, PASSWORD).deliver(letter("first1"), letter("first2"))
     with imap(primary) as client:
         client.command(b"CREATE Work")

@@ -7,6 +7,7 @@
 #include "mailbox/message/copy.h"
 #include "mailbox/user/move.h"
 #include "migrate/store/pass.h"
+#include "store/message/state.h"
 
 enum { BATCH_MAX = 256 };
 
@@ -113,6 +114,28 @@ static int is_new_inbox(const struct ph_migration_store *store, const struct ph_
     return result;
 }
 
+/* Finds the latest time at which INBOX can have been created. Its UIDVALIDITY may be ahead of the clock, so its oldest mail counts too. */
+static int find_creation(const struct ph_migration_store *store, const struct ph_mailbox_row *inbox,
+                         struct ph_arena *arena, uint64_t *out_us, struct ph_error *err)
+{
+    struct ph_places messages = {0};
+    struct ph_message_state state = {0};
+    const struct ph_uuid *oldest = NULL;
+    int result = list_messages(store, inbox, &messages, err);
+    for (size_t i = 0; i < messages.list.count; i++) {
+        const struct ph_uuid *id = &messages.list.items[i].message;
+        oldest = oldest == NULL || ph_uuid_unix_us(id) < ph_uuid_unix_us(oldest) ? id : oldest;
+    }
+    if (result == PH_OK && oldest != NULL) {
+        result = ph_store_message_state_get(store->db, &inbox->id, oldest, 1, arena, &state, err);
+    }
+    const uint64_t named_us = (uint64_t)inbox->uid_validity * 1000000;
+    const uint64_t saved_us = (uint64_t)state.row.save_date_ms * 1000;
+    *out_us = state.exists && state.row.has_save_date && saved_us < named_us ? saved_us : named_us;
+    ph_array_fini(&messages.list);
+    return result;
+}
+
 /* The evidence is a new INBOX, or a temporary mailbox without a destination that has mail from before the INBOX was created. */
 int ph_settle_was_replaced(const struct ph_migration_store *store, struct ph_bytes user,
                            bool *out_was_replaced, struct ph_error *err)
@@ -134,8 +157,12 @@ int ph_settle_was_replaced(const struct ph_migration_store *store, struct ph_byt
     const bool has_inbox = result == PH_OK && ph_store_mailbox_get(store->db, &inbox, NULL) == PH_OK;
     *out_was_replaced = false;
     result = has_inbox ? is_new_inbox(store, &inbox, out_was_replaced, err) : result;
-    for (size_t i = 0; has_inbox && i < messages.list.count; i++) {
-        *out_was_replaced |= ph_uuid_unix_us(&messages.list.items[i].message) / 1000000 < inbox.uid_validity;
+    uint64_t created_us = 0;
+    if (result == PH_OK && has_inbox && messages.list.count > 0) {
+        result = find_creation(store, &inbox, &t.arena, &created_us, err);
+    }
+    for (size_t i = 0; i < messages.list.count; i++) {
+        *out_was_replaced |= ph_uuid_unix_us(&messages.list.items[i].message) < created_us;
     }
     ph_array_fini(&messages.list);
     ph_array_fini(&t.list);
