@@ -3,11 +3,13 @@
 
 import contextlib
 import json
+import pathlib
 import unicodedata
 
 import pytest
 import stores
 from scenario import ALICE, PASSWORD, connect_jmap
+from support import preload
 from support.account import Account
 from support.imap import Client
 from support.posthouse import BINARY
@@ -65,6 +67,7 @@ def test_a_store_of_the_last_release(engine, tmp_path):
         if "cassandra" in settings:
             server.cli("schema", "upgrade", timeout=600)
             server.cli("schema", "finalize", timeout=300)
+        server.prefix = preload.prefix(pathlib.Path(__file__).with_name("skipped_hour.c"), server.directory)
         server.start()
         with imap_of(server) as imap:
             assert imap.search(b'SEARCH BODY "jerome saves"') == [1]
@@ -83,7 +86,7 @@ def test_a_store_of_the_last_release(engine, tmp_path):
         assert after[new]["threadId"] == next(one["threadId"] for one in after.values() if one["preview"] == "Jérôme saves")
 
         server.deliver(REPLY, "Ülla@example.org")
-        found = server.cli("check", "--wait", "1", check=False, timeout=300).stdout.decode()
+        found = server.cli("check", *(["--wait", "1"] if "cassandra" in settings else []), check=False, timeout=300).stdout.decode()
         assert "address-collision" in found and "mailbox-name-collision" in found and "index" not in found
         shown = [json.loads(server.cli("--json", "user", "show", user).stdout)["user"] for user in ("Ülla@example.org", "ülla@example.org")]
         assert shown == ["Ülla@example.org", "ülla@example.org"]
