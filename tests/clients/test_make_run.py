@@ -126,7 +126,7 @@ def test_the_cluster_demo_delivers_across_datacenters_without_paxos(tmp_path):
         with demo(command, tmp_path / "output", lambda: not processes_using(scratch), 1800) as printed:
             assert 'Read by POP3 in dc2: "This message was delivered in dc1."' in printed
             assert paxos_writes(printed) == [0, 0]
-            assert len(processes_using(scratch)) == 4
+            assert len(processes_using(scratch)) == 6  # in each datacenter: Cassandra, a server and its front process
 
             smtp, pop3, count, imap, recount, users = (["sh", "-ec", block] for block in indented_blocks(printed))
             run(*smtp)

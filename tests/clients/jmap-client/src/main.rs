@@ -46,7 +46,7 @@ fn main() {
     let thread = client.thread_get(seen.thread_id().unwrap()).unwrap().unwrap();
     assert_eq!(thread.email_ids(), [letter.as_str()]);
     let snippets = client.search_snippet_get(Some(email::query::Filter::text("five")), [&letter]).unwrap();
-    assert_eq!(snippets.list()[0].preview(), Some("At <mark>five</mark>?\n"));
+    assert_eq!(snippets.list()[0].preview(), Some("At <mark>five</mark>?"));
 
     client.email_set_keyword(&letter, "$draft", false).unwrap();
     client.email_set_keywords(&letter, ["$seen", "$important"]).unwrap();
