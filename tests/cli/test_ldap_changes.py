@@ -46,6 +46,26 @@ def test_the_organisation_model(site, slapd, seed, steps):
     Organisation(site, seed, slapd).run(steps)
 
 
+@pytest.mark.parametrize("way", ["script", "forward"])
+def test_a_disabled_user_keeps_what_they_would_send_outside(site, slapd, way):
+    ann = person(slapd, "ann", ANN)
+    assert site.login(ANN) == OK
+    if way == "script":
+        site.put_script(ANN, 'redirect "home@example.net";')
+    else:
+        site.server.alias_add(ANN, "home@example.net", "forward")
+    for subject, locked in (("before", []), ("disabled", [LOCKED]), ("enabled", [])):
+        slapd.replace(ann, pwdAccountLockedTime=locked)
+        assert site.receive(ANN, subject) == 250
+        site.settle()
+    slapd.replace(ann, pwdAccountLockedTime=[LOCKED])
+    site.run("user", "leave", ANN, "--forward", "heir@example.net")
+    assert site.receive(ANN, "left") == 250
+    site.settle()
+    assert site.relay.received == [("home@example.net", "before"), ("home@example.net", "enabled"), ("heir@example.net", "left")]
+    assert site.inbox(ANN) == ["disabled"]
+
+
 def test_mappings_find_a_renamed_entry(site, slapd):
     ann = person(slapd, "ann", ANN)
     site.add(BOB)

@@ -456,7 +456,8 @@ class Organisation:
         for person in self.staff():
             self.check_inbox(person)
             assert (self.site.login(person.address, person.password) == logins.OK) != person.is_suspended
-        assert sorted(self.site.relay.received) == sorted(self.outside)
+        received = self.site.relay.received
+        assert sorted(received) == sorted(self.outside), f"only sent or only expected: {set(received) ^ set(self.outside)}"
         self.check_policy()
         self.check_holds()
         self.check_support()

@@ -307,6 +307,15 @@ int ph_user_is_in_directory(struct ph_accounts *accounts, struct ph_bytes user, 
     return result;
 }
 
+bool ph_directory_refuses(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena)
+{
+    struct ph_error err = {0};
+    bool is_in_directory = false;
+    return accounts->directory != NULL && user.len > 0 &&
+           ph_user_is_in_directory(accounts, user, &is_in_directory, &err) == PH_OK && is_in_directory &&
+           ph_user_for_login(accounts, user, arena, &user, &err) == PH_ENOTFOUND;
+}
+
 /* ---- Set-up and administration ---- */
 
 int ph_directory_describe(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,

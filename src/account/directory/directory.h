@@ -24,6 +24,9 @@ int ph_user_for_login(struct ph_accounts *accounts, struct ph_bytes name, struct
 int ph_user_is_in_directory(struct ph_accounts *accounts, struct ph_bytes user, bool *out_is_in_directory,
                             struct ph_error *err) PH_MUST_USE;
 
+/* Reports whether the canonical USER has a directory entry that is disabled or gone. A directory that does not answer refuses no user. */
+bool ph_directory_refuses(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena);
+
 /* Checks that the canonical ADDRESS is the address of a user now. Unlike ph_user_check, it returns PH_ENOTFOUND for an
  * account whose directory entry is gone. */
 int ph_user_check_current(struct ph_accounts *accounts, struct ph_bytes address,

@@ -22,16 +22,6 @@ bool ph_queued_owner(struct ph_accounts *accounts, const struct ph_queue_message
                               message->queued_us, arena, out_user);
 }
 
-/* A directory that does not answer holds nothing. */
-static bool is_refused_by_directory(struct ph_accounts *accounts, struct ph_bytes user,
-                                    struct ph_arena *arena, struct ph_error *err)
-{
-    bool is_in_directory = false;
-    return ph_directory_client(accounts) != NULL &&
-           ph_user_is_in_directory(accounts, user, &is_in_directory, err) == PH_OK && is_in_directory &&
-           ph_user_for_login(accounts, user, arena, &user, err) == PH_ENOTFOUND;
-}
-
 int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
                          struct ph_error *err)
 {
@@ -42,9 +32,9 @@ int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_mes
     const bool exists = ph_queued_user(accounts, message, &arena, &user);
     const char *reason = !exists ? "was removed" : ph_user_is_blocked(accounts, user) ? "is suspended" : NULL;
     /* The lookup itself renames an account whose entry has a new address. */
-    if (reason == NULL && user.len > 0 && is_refused_by_directory(accounts, user, &arena, err) &&
+    if (reason == NULL && ph_directory_refuses(accounts, user, &arena) &&
         (!ph_queued_user(accounts, message, &arena, &renamed) ||
-         is_refused_by_directory(accounts, renamed, &arena, err))) {
+         ph_directory_refuses(accounts, renamed, &arena))) {
         reason = "is disabled or deleted in the directory";
     }
     ph_arena_fini(&arena);

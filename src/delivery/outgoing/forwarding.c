@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rules for mail that leaves without a person sending it: by a forward, an alias, a redirect or a notification. */
+#include "account/directory/directory.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/intake/intake.h"
 #include "delivery/outgoing/owner.h"
@@ -14,6 +15,9 @@ enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_
                             ph_compiled_scripts_may_redirect(delivery->shared->scripts);
     if (ph_owner_is_suspended(delivery, user)) {
         return PH_FORWARDING_SUSPENDED;
+    }
+    if (ph_directory_refuses(options->accounts, user, &delivery->lookup)) {
+        return PH_FORWARDING_DISABLED;
     }
     if (user.len > 0 &&
         !ph_policy_may_forward(options->accounts, user, address, is_allowed, &delivery->lookup)) {
@@ -39,6 +43,7 @@ const char *ph_forwarding_reason(enum ph_forwarding decision)
         [PH_FORWARDING_SPAM] = "spam is not forwarded (spam-forwarding)",
         [PH_FORWARDING_BANNED] = "forwarding to outside addresses is not allowed (outside-forwarding)",
         [PH_FORWARDING_SUSPENDED] = "the user or their domain is suspended",
+        [PH_FORWARDING_DISABLED] = "the user is disabled or deleted in the directory",
         [PH_FORWARDING_QUEUE_SHARE] = "the user has too much mail in the queue (outbound.owner_bytes)"};
     return reasons[decision];
 }
