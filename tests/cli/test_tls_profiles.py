@@ -20,6 +20,8 @@ def handshake(server, protocol, options="", name=HOSTNAME):
     address = "{}:{}".format(*server.address(protocol, "implicit"))
     command = ["openssl", "s_client", "-brief", "-connect", address, "-servername", name, *options.split()]
     text = subprocess.run(command, input=b"", capture_output=True, timeout=60, check=False).stderr.decode()
+    # OpenSSL 3.5 has other words than 3.0.
+    text = re.sub(r"(?m)(?<=^Signature type: ).*", lambda found: found[0].upper(), text).replace("Peer Temp Key", "Server Temp Key")
     return dict(re.findall(r"(?m)^([A-Z][\w ]+): (.*)$", text)) if "CONNECTION ESTABLISHED" in text else {}
 
 
@@ -92,9 +94,9 @@ def test_brainpool_beside_rsa(serve, ca):
     tls = {"certificates": [files(*pair)], "curves": ["brainpoolP256r1", "secp256r1"]}
     server = serve([listener(protocol) for protocol in LIBRARIES], tls=tls)
     found = handshake(server, "imap", "-tls1_2 -groups brainpoolP256r1")
-    assert (found["Signature type"], "brainpoolP256r1" in found["Server Temp Key"]) == ("ECDSA", True)
+    assert found["Signature type"].startswith("ECDSA") and "brainpoolP256r1" in found["Server Temp Key"]
     for protocol in LIBRARIES:
-        for options in ("-tls1_2", "-tls1_3"):
+        for options in ("-tls1_2", "-tls1_3 -sigalgs ECDSA+SHA256:RSA-PSS+SHA256"):  # OpenSSL 3.5 would offer brainpool too
             assert handshake(server, protocol, options)["Signature type"].startswith("RSA"), (protocol, options)
 
 
