@@ -124,7 +124,7 @@ ssize_t send(int fd, const void *buf, size_t len, int flags)
             keep_local(opcode, body);
         }
         if (is_statement && opcode == BATCH && getenv("REQUESTS_BATCH_MS") != NULL) {
-            usleep(1000 * (useconds_t)atoi(getenv("REQUESTS_BATCH_MS")));
+            usleep(1000 * (useconds_t)strtoul(getenv("REQUESTS_BATCH_MS"), NULL, 10));
         }
         if (end <= len && opcode == PREPARE && getenv("REQUESTS_SAY") != NULL) {
             say_otherwise(body, end - at - HEADER_BYTES, getenv("REQUESTS_SAY"));
