@@ -20,6 +20,8 @@ int ph_trust_anchor_read(const char *path, struct ph_trust_anchor *out_anchor,
 int ph_unbound_open(const struct ph_resolver_options *options, const struct ph_name_server *server,
                     const struct ph_trust_anchor *anchor, struct ub_ctx **out_context,
                     struct ph_error *err) PH_MUST_USE;
+/* *CONTEXT may be NULL. */
+void ph_unbound_close(struct ub_ctx **context);
 
 /* Converts the arguments of a callback. The answer points into RESULT and RECORDS. */
 struct ph_dns_answer ph_unbound_answer(int status, const struct ub_result *result,

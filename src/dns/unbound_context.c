@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
+#include <pthread.h>
 #include <resolv.h>
 #include <stdio.h>
 
@@ -125,8 +126,9 @@ static int start(struct ub_ctx *context)
     return status;
 }
 
-int ph_unbound_open(const struct ph_resolver_options *options, const struct ph_name_server *server,
-                    const struct ph_trust_anchor *anchor, struct ub_ctx **out_context, struct ph_error *err)
+static int open_context(const struct ph_resolver_options *options, const struct ph_name_server *server,
+                        const struct ph_trust_anchor *anchor, struct ub_ctx **out_context,
+                        struct ph_error *err)
 {
     struct ub_ctx *context = ub_ctx_create();
     if (context == NULL) {
@@ -145,6 +147,26 @@ int ph_unbound_open(const struct ph_resolver_options *options, const struct ph_n
                        options->trust_anchor_file);
     }
     return ph_fail(err, PH_EUNAVAILABLE, "cannot start the DNS resolver: %s", ub_strerror(status));
+}
+
+/* libunbound initializes and destroys its global locks with each context, without synchronization. */
+static pthread_mutex_t contexts_lock = PTHREAD_MUTEX_INITIALIZER;
+
+int ph_unbound_open(const struct ph_resolver_options *options, const struct ph_name_server *server,
+                    const struct ph_trust_anchor *anchor, struct ub_ctx **out_context, struct ph_error *err)
+{
+    pthread_mutex_lock(&contexts_lock);
+    const int result = open_context(options, server, anchor, out_context, err);
+    pthread_mutex_unlock(&contexts_lock);
+    return result;
+}
+
+void ph_unbound_close(struct ub_ctx **context)
+{
+    pthread_mutex_lock(&contexts_lock);
+    ub_ctx_delete(*context);
+    pthread_mutex_unlock(&contexts_lock);
+    *context = NULL;
 }
 
 struct ph_dns_answer ph_unbound_answer(int status, const struct ub_result *result,

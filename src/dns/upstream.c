@@ -41,10 +41,8 @@ int ph_upstream_open(struct ph_upstream *upstream, struct ph_error *err)
 
 void ph_upstream_fini(struct ph_upstream *upstream)
 {
-    ub_ctx_delete(upstream->validating);
-    ub_ctx_delete(upstream->plain);
-    upstream->validating = NULL;
-    upstream->plain = NULL;
+    ph_unbound_close(&upstream->validating);
+    ph_unbound_close(&upstream->plain);
     ph_liveness_fini(&upstream->liveness);
 }
 
