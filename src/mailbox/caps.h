@@ -35,7 +35,7 @@ struct ph_mailbox_caps {
     bool assigns_uids_on_write; /* by the plan that adds or changes a message */
     bool assigns_uids_on_read;  /* by the next reader of the mailbox */
     /* Expunges are logged with their MODSEQs (mailbox/message/expunge_log.h). */
-    bool has_expunge_log;
+    _Atomic bool has_expunge_log;
     /* Log entries expire by age. Otherwise the log is cut by length, and removed with its mailbox. */
     bool expunge_log_expires;
 
@@ -46,7 +46,7 @@ struct ph_mailbox_caps {
     /* Rows are fetched by their exact keys, because a key range may contain many unrelated rows. */
     bool reads_by_key;
     /* Maildrops are listed from a low watermark (store/cluster/pop3_floor.h). */
-    bool has_floors;
+    _Atomic bool has_floors;
     /* Maildrops are listed from messageIdTable, and the UIDL is the UID (mailbox/maildrop/by_uid.h). */
     bool lists_by_uid;
     /* A mailbox's row of a message may lack columns that messageV3 has. */

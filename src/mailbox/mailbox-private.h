@@ -20,6 +20,7 @@
 #include "mailbox/user/vacation.h"
 
 struct ph_account_states;
+struct ph_replica;
 struct ph_accounts;
 struct ph_change_log;
 struct ph_counts;
@@ -34,7 +35,7 @@ struct ph_text_index;
 struct ph_transfer_observer;
 
 struct ph_mailboxes {
-    const struct ph_mailbox_backend *backend;
+    const struct ph_mailbox_backend *_Atomic backend;
     void *backend_state;
     struct ph_mailbox_caps caps;
     struct ph_db *db;
@@ -45,7 +46,9 @@ struct ph_mailboxes {
     const char *spool_directory;
     struct ph_path_cache *paths;
     struct ph_shares_cache *shares;
-    struct ph_uid_policy *uids;
+    struct ph_uid_policy *_Atomic uids;
+    struct ph_replica
+        *replica; /* NULL before the first; kept, because a reader may still be in its backend */
     struct ph_maildrop_locks *maildrop_locks;
     struct ph_leases *leases;
     struct ph_name_locks *name_locks; /* NULL: the store has transactions */
@@ -67,8 +70,8 @@ struct ph_mailboxes {
     struct ph_history *_Atomic history;            /* the same */
     struct ph_defaults *defaults;                  /* NULL: there are no default mailboxes */
     struct ph_transfer_observer *_Atomic observer; /* may be NULL */
-    struct ph_account_states *account_states;      /* may be NULL */
-    struct ph_accounts *accounts;                  /* set if `account_states` is */
+    struct ph_account_states *own_account_states;  /* read it with ph_mailboxes_account_states */
+    struct ph_accounts *accounts;                  /* set if `own_account_states` is */
     struct ph_change_log *change_log;              /* NULL: the store has none */
     struct ph_block_index *text_blocks;            /* replaces `texts` in a shared store; may be NULL */
     struct ph_node node;

@@ -235,6 +235,8 @@ void ph_mailboxes_settle(struct ph_mailboxes *mailboxes);
 /* Whether maildrops are listed from a floor on: store/cluster/pop3_floor.h. */
 bool ph_mailboxes_keep_floors(const struct ph_mailboxes *mailboxes);
 struct ph_db *ph_mailboxes_db(struct ph_mailboxes *mailboxes);
+/* Returns NULL if there are no accounts, and in the thread that writes a replica (mailbox/replica.h). */
+struct ph_account_states *ph_mailboxes_account_states(const struct ph_mailboxes *mailboxes);
 /* Makes message ids. */
 struct ph_uuid_gen *ph_mailboxes_ids(struct ph_mailboxes *mailboxes);
 

@@ -162,6 +162,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
         ph_crew_free(&(*mailboxes)->readers);
         ph_maildrop_locks_free(&(*mailboxes)->maildrop_locks);
         (*mailboxes)->uids->free((*mailboxes)->uids);
+        free((*mailboxes)->replica);
         (*mailboxes)->backend->close(*mailboxes);
         ph_shares_cache_free(&(*mailboxes)->shares);
         ph_path_cache_free(&(*mailboxes)->paths);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/replica.h"
 
-#include <stdlib.h>
-
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/tree/uid_validity.h"
@@ -20,9 +18,15 @@ struct ph_replica {
     const struct ph_mailbox_backend *own_backend;
     struct ph_mailbox_caps own_caps;
     struct ph_history *history;
-    struct ph_account_states *account_states;
     bool has_vault;
 };
+
+static _Thread_local const struct ph_mailboxes *replicated;
+
+struct ph_account_states *ph_mailboxes_account_states(const struct ph_mailboxes *mailboxes)
+{
+    return mailboxes == replicated ? NULL : mailboxes->own_account_states;
+}
 
 static int number(struct ph_uid_policy *policy, struct ph_plan *plan, const struct ph_uuid *mailbox,
                   const struct ph_uid_wish *wish, const struct ph_number_slots *slots, unsigned slot_count,
@@ -51,7 +55,7 @@ static void remove_counters(struct ph_uid_policy *policy, struct ph_plan *plan, 
     own->remove(own, plan, mailbox);
 }
 
-struct ph_replica *ph_replica_begin(struct ph_mailboxes *mailboxes)
+static struct ph_replica *replica_new(struct ph_mailboxes *mailboxes)
 {
     struct ph_replica *replica = ph_alloc(sizeof *replica);
     *replica = (struct ph_replica){
@@ -62,21 +66,29 @@ struct ph_replica *ph_replica_begin(struct ph_mailboxes *mailboxes)
                    .remove = remove_counters},
         .backend = *mailboxes->backend,
         .mailboxes = mailboxes,
-        .modseq = 1,
-        .own_policy = mailboxes->uids,
         .own_backend = mailboxes->backend,
-        .own_caps = mailboxes->caps,
-        .history = mailboxes->history,
-        .account_states = mailboxes->account_states,
-        .has_vault = mailboxes->has_vault,
     };
     replica->backend.record_change = NULL;
+    return replica;
+}
+
+struct ph_replica *ph_replica_begin(struct ph_mailboxes *mailboxes)
+{
+    if (mailboxes->replica == NULL) {
+        mailboxes->replica = replica_new(mailboxes);
+    }
+    struct ph_replica *replica = mailboxes->replica;
+    replica->modseq = 1;
+    replica->own_policy = mailboxes->uids;
+    replica->own_caps = mailboxes->caps;
+    replica->history = mailboxes->history;
+    replica->has_vault = mailboxes->has_vault;
     mailboxes->backend = &replica->backend;
     mailboxes->uids = &replica->policy;
     mailboxes->caps.has_floors = false;
     mailboxes->caps.has_expunge_log = false;
     mailboxes->history = NULL;
-    mailboxes->account_states = NULL;
+    replicated = mailboxes;
     mailboxes->has_vault = false;
     return replica;
 }
@@ -94,9 +106,8 @@ void ph_replica_end(struct ph_replica **replica_ptr)
     mailboxes->caps.has_floors = replica->own_caps.has_floors;
     mailboxes->caps.has_expunge_log = replica->own_caps.has_expunge_log;
     mailboxes->history = replica->history;
-    mailboxes->account_states = replica->account_states;
+    replicated = NULL;
     mailboxes->has_vault = replica->has_vault;
-    free(replica);
 }
 
 void ph_replica_use_modseq(struct ph_replica *replica, uint64_t modseq)

@@ -7,7 +7,7 @@
  * an incomplete log would hide expunges from QRESYNC clients. The caller raises the mailbox's counters first.
  * Legal holds do not apply, because the source has enforced them.
  *
- * Threads: one. Blocking.
+ * Threads: one; on a mirror, others may read mail at the same time. Blocking.
  */
 #ifndef PH_MAILBOX_REPLICA_H
 #define PH_MAILBOX_REPLICA_H

@@ -205,8 +205,8 @@ static int set_once(const struct setting *setting, struct ph_error *err)
         }
         char id[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&setting->row.id, id);
-        ph_account_announce_with(setting->mailboxes->account_states, &plan, PH_ACCOUNT_RIGHTS_CHANGED,
-                                 ph_bytes_str(id));
+        ph_account_announce_with(ph_mailboxes_account_states(setting->mailboxes), &plan,
+                                 PH_ACCOUNT_RIGHTS_CHANGED, ph_bytes_str(id));
         result = ph_db_apply(db, &plan, err);
     }
     free(reading.rows);
@@ -238,8 +238,9 @@ static int set_entry(const struct setting *setting, struct ph_error *err)
 
 static int check_group(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_error *err)
 {
-    const int result =
-        mailboxes->account_states == NULL ? PH_ENOTFOUND : ph_group_check(mailboxes->accounts, group, err);
+    const int result = ph_mailboxes_account_states(mailboxes) == NULL
+                           ? PH_ENOTFOUND
+                           : ph_group_check(mailboxes->accounts, group, err);
     return result == PH_ENOTFOUND ? ph_fail(err, PH_EINVALID, "group %.*s does not exist or has no members",
                                             (int)group.len, (const char *)group.ptr)
                                   : result;
@@ -320,8 +321,8 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
 
 bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_bytes user)
 {
-    return mailboxes->account_states != NULL &&
-           ph_account_state_get(mailboxes->account_states, PH_ACCOUNT_SHARED, user, NULL, NULL);
+    return ph_mailboxes_account_states(mailboxes) != NULL &&
+           ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_SHARED, user, NULL, NULL);
 }
 
 int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
@@ -351,7 +352,7 @@ int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
 int ph_acl_hide_from_deputies(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                               struct ph_error *err)
 {
-    if (mailboxes->account_states == NULL || mailboxes->caps.acl_is_read_only ||
+    if (ph_mailboxes_account_states(mailboxes) == NULL || mailboxes->caps.acl_is_read_only ||
         ph_mailbox_name_is_inbox(row->name)) {
         return PH_OK;
     }

@@ -36,23 +36,24 @@ static void add_group(struct ph_bytes group, struct ph_bytes value, void *ctx)
 struct ph_membership *ph_granted_groups(struct ph_mailboxes *mailboxes, struct ph_arena *arena)
 {
     struct listing listing = {.arena = arena};
-    if (mailboxes->account_states != NULL) {
-        ph_account_state_each(mailboxes->account_states, PH_ACCOUNT_GRANTED_GROUP, PH_BYTES(""), add_group,
-                              &listing);
+    if (ph_mailboxes_account_states(mailboxes) != NULL) {
+        ph_account_state_each(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, PH_BYTES(""),
+                              add_group, &listing);
     }
     return listing.first;
 }
 
 static bool is_recorded(struct ph_mailboxes *mailboxes, struct ph_bytes group)
 {
-    return ph_account_state_get(mailboxes->account_states, PH_ACCOUNT_GRANTED_GROUP, group, NULL, NULL);
+    return ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group, NULL,
+                                NULL);
 }
 
 int ph_granted_group_add(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_error *err)
 {
     return is_recorded(mailboxes, group)
                ? PH_OK
-               : ph_account_state_set(mailboxes->account_states, PH_ACCOUNT_GRANTED_GROUP, group,
+               : ph_account_state_set(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group,
                                       PH_BYTES("1"), err);
 }
 
@@ -163,8 +164,8 @@ static int prune(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct p
     if (result != PH_ENOTFOUND) {
         return result;
     }
-    result =
-        ph_account_state_set(mailboxes->account_states, PH_ACCOUNT_GRANTED_GROUP, group, PH_BYTES(""), err);
+    result = ph_account_state_set(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group,
+                                  PH_BYTES(""), err);
     /* A concurrent grant may have seen the record just before it was removed. */
     return result == PH_OK && find_entry(mailboxes, group, true, &mailbox, err) != PH_ENOTFOUND
                ? ph_granted_group_add(mailboxes, group, err)
@@ -210,7 +211,7 @@ struct ph_membership *ph_memberships_read(struct ph_mailboxes *mailboxes, struct
 
 uint64_t ph_memberships_mark(struct ph_mailboxes *mailboxes)
 {
-    struct ph_account_states *states = mailboxes->account_states;
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
     return states != NULL && (ph_account_state_is_used(states, PH_ACCOUNT_GRANTED_GROUP) ||
                               ph_account_state_is_used(states, PH_RULE_DEPUTY))
                ? ph_groups_mark(mailboxes->accounts)

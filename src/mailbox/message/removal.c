@@ -35,8 +35,8 @@ static int update_owner(struct ph_mailboxes *mailboxes, struct ph_mailbox *mailb
                         struct ph_error *err)
 {
     struct ph_mailbox_row row = {.id = mailbox->id};
-    if (!ph_account_state_get(mailboxes->account_states, PH_ACCOUNT_HOLDERS, account_of(mailbox), NULL,
-                              NULL)) {
+    if (!ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_HOLDERS, account_of(mailbox),
+                              NULL, NULL)) {
         return PH_OK;
     }
     const int result = ph_store_mailbox_get_by_id(mailboxes->db, arena, &row, err);
@@ -46,7 +46,7 @@ static int update_owner(struct ph_mailboxes *mailboxes, struct ph_mailbox *mailb
 
 bool ph_removal_may_be_held(const struct ph_mailboxes *mailboxes)
 {
-    return mailboxes->account_states != NULL && ph_holds_may_exist(mailboxes->accounts);
+    return ph_mailboxes_account_states(mailboxes) != NULL && ph_holds_may_exist(mailboxes->accounts);
 }
 
 int ph_removal_find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
@@ -54,7 +54,7 @@ int ph_removal_find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox
 {
     *out_holding = (struct ph_holding){.mailbox = *mailbox};
     const bool may_be_held = ph_removal_may_be_held(mailboxes);
-    if (mailboxes->account_states == NULL || (!may_be_held && !mailboxes->has_vault) ||
+    if (ph_mailboxes_account_states(mailboxes) == NULL || (!may_be_held && !mailboxes->has_vault) ||
         has_suffix(mailbox->user, PH_BYTES(PH_HIDDEN_UPLOADS))) {
         return PH_OK;
     }

@@ -480,7 +480,7 @@ static int pick_unheld(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
                        struct ph_error *err)
 {
     int result = ph_vault_list(mailboxes, user, pick, picked, err);
-    if (result == PH_OK && picked->count > 0 && mailboxes->account_states != NULL) {
+    if (result == PH_OK && picked->count > 0 && ph_mailboxes_account_states(mailboxes) != NULL) {
         result = ph_holds_check_free(mailboxes->accounts, user, err);
     }
     picked->count = result == PH_OK ? picked->count : 0;

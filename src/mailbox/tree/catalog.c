@@ -167,7 +167,7 @@ static void match(struct ph_catalog *catalog)
 
 static bool is_moving(const struct ph_catalog *catalog)
 {
-    struct ph_account_states *states = catalog->mailboxes->account_states;
+    struct ph_account_states *states = ph_mailboxes_account_states(catalog->mailboxes);
     const struct ph_bytes account = ph_hidden_account(catalog->user);
     return states != NULL && (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, account, NULL, NULL) ||
                               ph_account_state_get(states, PH_ACCOUNT_MOVING_FROM, account, NULL, NULL));
@@ -180,7 +180,7 @@ static bool is_unclaimed(const struct ph_catalog *catalog)
 
 static bool was_given_up(const struct ph_catalog *catalog)
 {
-    struct ph_account_states *states = catalog->mailboxes->account_states;
+    struct ph_account_states *states = ph_mailboxes_account_states(catalog->mailboxes);
     return states != NULL &&
            ph_account_state_get(states, PH_ACCOUNT_HOLDERS, ph_hidden_account(catalog->user), NULL, NULL);
 }
@@ -189,9 +189,9 @@ static bool was_given_up(const struct ph_catalog *catalog)
 static bool had_name(struct ph_catalog *catalog, struct ph_bytes user)
 {
     struct ph_former_holders former = {.count = 0};
-    if (catalog->mailboxes->account_states != NULL) {
-        ph_identity_former(catalog->mailboxes->account_states, ph_hidden_account(user), &catalog->arena,
-                           &former);
+    if (ph_mailboxes_account_states(catalog->mailboxes) != NULL) {
+        ph_identity_former(ph_mailboxes_account_states(catalog->mailboxes), ph_hidden_account(user),
+                           &catalog->arena, &former);
     }
     for (unsigned i = 0; i < former.count; i++) {
         if (ph_bytes_eq(ph_catalog_with_suffix(former.keys[i], user, &catalog->arena), catalog->owner)) {
@@ -432,8 +432,8 @@ static int look_again(struct ph_catalog *catalog, struct ph_error *err)
     int result = read_and_examine(catalog, true, err);
     result = result == PH_EUNAVAILABLE && ph_db_may_lag(mailboxes->db) ? read_and_examine(catalog, false, err)
                                                                        : result;
-    if (result == PH_OK && mailboxes->account_states != NULL && catalog->plan.count > 0) {
-        result = ph_account_states_poll(mailboxes->account_states, err);
+    if (result == PH_OK && ph_mailboxes_account_states(mailboxes) != NULL && catalog->plan.count > 0) {
+        result = ph_account_states_poll(ph_mailboxes_account_states(mailboxes), err);
     }
     return result;
 }

@@ -20,7 +20,7 @@ struct ph_bytes ph_catalog_with_suffix(struct ph_bytes name, struct ph_bytes use
 struct ph_bytes ph_catalog_owner_of(const struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                     bool is_for_removal, struct ph_arena *arena)
 {
-    struct ph_account_states *states = mailboxes->account_states;
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
     if (states == NULL) {
         return user;
     }
@@ -104,7 +104,7 @@ int ph_catalog_get(struct ph_db *db, struct ph_bytes owner, const struct ph_uuid
 bool ph_catalog_is_unclaimed(const struct ph_mailboxes *mailboxes, struct ph_bytes user)
 {
     return !mailboxes->caps.has_james_names &&
-           ph_unclaimed_list(mailboxes->account_states, ph_hidden_account(user), NULL, NULL) > 0;
+           ph_unclaimed_list(ph_mailboxes_account_states(mailboxes), ph_hidden_account(user), NULL, NULL) > 0;
 }
 
 int ph_catalog_check_rival(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
@@ -131,7 +131,7 @@ int ph_catalog_check_rival(struct ph_mailboxes *mailboxes, const struct ph_mailb
 int ph_catalog_check_replicated(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                                 struct ph_error *err)
 {
-    struct ph_account_states *states = mailboxes->account_states;
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
     /* An INBOX never has another name, and no other datacenter has the mailbox ids of an unclaimed user. */
     if (states == NULL || !ph_db_may_lag(mailboxes->db) || ph_mailbox_name_is_inbox(row->name) ||
         ph_catalog_is_unclaimed(mailboxes, row->user) ||
@@ -200,7 +200,7 @@ int ph_catalog_find_owner(struct ph_mailboxes *mailboxes, const struct ph_mailbo
                           uint64_t written_us, struct ph_arena *arena, struct ph_catalog_owner *out_owner,
                           struct ph_error *err)
 {
-    struct ph_account_states *states = mailboxes->account_states;
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
     const struct ph_bytes account = ph_hidden_account(row->user);
     struct ph_former_holders former = {.count = 0};
     struct ph_catalog_entry entry = {0};

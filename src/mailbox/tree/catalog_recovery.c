@@ -19,8 +19,8 @@ static int recover(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, str
     uint64_t written_us = 0;
     const bool was_everywhere = ph_db_set_everywhere(true);
     int result = ph_store_mailbox_get_dated(mailboxes->db, arena, &own, &written_us, err);
-    if (result == PH_OK && mailboxes->account_states != NULL) {
-        result = ph_account_states_confirm(mailboxes->account_states, err);
+    if (result == PH_OK && ph_mailboxes_account_states(mailboxes) != NULL) {
+        result = ph_account_states_confirm(ph_mailboxes_account_states(mailboxes), err);
     }
     result =
         result == PH_OK ? ph_catalog_find_owner(mailboxes, &own, written_us, arena, &owner, err) : result;

@@ -197,9 +197,9 @@ int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access 
     result = result == PH_OK
                  ? ph_store_subscription_list(ph_mailboxes_db(mailboxes), user, take_row, &reader, err)
                  : result;
-    if (result == PH_OK && !access->is_administrator && mailboxes->account_states != NULL &&
-        (ph_account_state_is_used(mailboxes->account_states, PH_ACCOUNT_SHARED) ||
-         ph_account_state_is_used(mailboxes->account_states, PH_RULE_DEPUTY))) {
+    if (result == PH_OK && !access->is_administrator && ph_mailboxes_account_states(mailboxes) != NULL &&
+        (ph_account_state_is_used(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_SHARED) ||
+         ph_account_state_is_used(ph_mailboxes_account_states(mailboxes), PH_RULE_DEPUTY))) {
         struct automatic automatic = {.mailboxes = mailboxes, .reader = &reader, .err = err};
         result = ph_mailbox_list_shared(mailboxes, access, list_automatic, &automatic, err);
         ph_array_fini(&automatic.unsubscribed);

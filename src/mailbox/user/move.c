@@ -32,12 +32,7 @@ enum { OWNER_COUNT = sizeof owner_suffixes / sizeof owner_suffixes[0] };
 void ph_mailboxes_set_accounts(struct ph_mailboxes *mailboxes, struct ph_accounts *accounts)
 {
     mailboxes->accounts = accounts;
-    mailboxes->account_states = ph_accounts_states(accounts);
-}
-
-struct ph_account_states *ph_mailboxes_account_states(const struct ph_mailboxes *mailboxes)
-{
-    return mailboxes->account_states;
+    mailboxes->own_account_states = ph_accounts_states(accounts);
 }
 
 struct ph_uuid ph_mailbox_derive_id(const struct ph_mailboxes *mailboxes, struct ph_bytes name_space,
@@ -47,8 +42,9 @@ struct ph_uuid ph_mailbox_derive_id(const struct ph_mailboxes *mailboxes, struct
     struct ph_arena arena;
     struct ph_bytes salt = {0};
     ph_arena_init(&arena, 0);
-    if (mailboxes->account_states != NULL &&
-        ph_account_state_get(mailboxes->account_states, PH_ACCOUNT_ID_SALT, account, &arena, &salt)) {
+    if (ph_mailboxes_account_states(mailboxes) != NULL &&
+        ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_ID_SALT, account, &arena,
+                             &salt)) {
         user = ph_bytes_str(ph_arena_printf(&arena, "%.*s#%.*s", (int)user.len, (const char *)user.ptr,
                                             (int)salt.len, (const char *)salt.ptr));
     }
@@ -60,7 +56,7 @@ struct ph_uuid ph_mailbox_derive_id(const struct ph_mailboxes *mailboxes, struct
 int ph_mailbox_check_owner_name(const struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                 struct ph_error *err)
 {
-    struct ph_account_states *states = mailboxes->account_states;
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
     if (states == NULL) {
         return PH_OK;
     }

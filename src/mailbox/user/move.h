@@ -17,9 +17,6 @@ struct ph_accounts;
 /* Makes MAILBOXES observe renames and groups. Call it before other threads use them. ACCOUNTS is borrowed. */
 void ph_mailboxes_set_accounts(struct ph_mailboxes *mailboxes, struct ph_accounts *accounts);
 
-/* Returns NULL before that call. */
-struct ph_account_states *ph_mailboxes_account_states(const struct ph_mailboxes *mailboxes);
-
 /* Returns PH_ECONFLICT if USER, who has no account, still has mailboxes. */
 int ph_user_check_no_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                struct ph_error *err) PH_MUST_USE;

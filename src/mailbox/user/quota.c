@@ -414,7 +414,7 @@ int ph_quota_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_limit_set(mailboxes->db, &plan, scope, name, type, max);
-    ph_account_announce_with(mailboxes->account_states, &plan, PH_ACCOUNT_QUOTA_CHANGED,
+    ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_QUOTA_CHANGED,
                              name.len > 0 ? name : PH_BYTES("*"));
     int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);

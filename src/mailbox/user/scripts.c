@@ -227,7 +227,7 @@ static int end_change(struct change *change, int result, struct ph_error *err)
     if (result == PH_OK && catalog->plan.count > 0) {
         struct ph_scripts *scripts = catalog->mailboxes->scripts;
         atomic_store(&scripts->is_in_use, true);
-        ph_account_announce_with(catalog->mailboxes->account_states, &catalog->plan,
+        ph_account_announce_with(ph_mailboxes_account_states(catalog->mailboxes), &catalog->plan,
                                  PH_ACCOUNT_SCRIPTS_CHANGED, catalog->user);
         result = ph_db_apply(catalog->mailboxes->db, &catalog->plan, err);
         ph_script_cache_invalidate(scripts->cache, catalog->user); /* a failed plan may have applied too */

@@ -196,7 +196,8 @@ static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     ph_james_vacation_put(&plan, user, vacation);
     ph_james_vacation_clear_replies(&plan, user);
     int result = remove_annotations(mailboxes, user, &plan, err);
-    ph_account_announce_with(mailboxes->account_states, &plan, PH_ACCOUNT_VACATION_CHANGED, user);
+    ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VACATION_CHANGED,
+                             user);
     result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
     ph_arena_fini(&arena);
     forget_list(mailboxes->vacations);
@@ -246,7 +247,8 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     } else {
         result = remove_from_list(mailboxes, user, &plan, err);
     }
-    ph_account_announce_with(mailboxes->account_states, &plan, PH_ACCOUNT_VACATION_CHANGED, user);
+    ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VACATION_CHANGED,
+                             user);
     result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
     ph_arena_fini(&arena);
     forget_list(mailboxes->vacations);
