@@ -19,6 +19,7 @@ def name_server():
         yield one
 
 
+@pytest.mark.unsanitized
 @pytest.mark.usefixtures("name_server")
 def test_push_resolves_names_after_the_files_are_replaced(tmp_path):
     etc = tmp_path / "etc"
