@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import shutil
+import signal
 import sqlite3
 
 import pytest
@@ -323,12 +324,15 @@ def test_a_killed_restore_gives_no_access_back(site, call, step):
     data_dir, saved = site.server.data_dir, site.backups / "saved"
     shutil.copytree(data_dir, saved, ignore=shutil.ignore_patterns("*.sock"))
     words = ("restore", site.backups / "all", "--force", KEEP, MAIL)
+    # LeakSanitizer fails at the exit of a traced process.
+    strace = ["strace", "-E", "LSAN_OPTIONS=detect_leaks=0", "-f", "-o", "/dev/null"]
     for number in itertools.count(1, step):
-        site.server.prefix = ["strace", "-f", "-o", "/dev/null", "-e", f"trace={call}", "-e", f"inject={call}:signal=KILL:when={number}"]
+        site.server.prefix = [*strace, "-e", f"trace={call}", "-e", f"inject={call}:signal=KILL:when={number}"]
         code = site.server.cli(*words, check=False).returncode
         site.server.prefix = []
         if code == 0:
             break
+        assert code == -signal.SIGKILL, number
         listed = site.server.cli("--json", "token", "list", check=False)
         assert listed.returncode != 0 or json.loads(listed.stdout) == [], number
         assert "token ci: revoked" in entries(site.json(*words), kept=True), number
