@@ -93,7 +93,10 @@ static int run_group(struct running *running, struct ph_error *err)
     }
     for (size_t i = 0; i < count; i++) {
         join(running, &workers[i], &result, err);
-        if (workers[i].result != PH_OK && result == PH_OK) {
+    }
+    /* Only now, because join() reports no progress after an error, and the other workers can run for hours. */
+    for (size_t i = 0; i < count && result == PH_OK; i++) {
+        if (workers[i].result != PH_OK) {
             result = workers[i].result;
             *err = workers[i].error;
         }

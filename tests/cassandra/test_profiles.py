@@ -20,8 +20,9 @@ import types
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from one_node import DOMAIN, key_of
+from one_node import DATACENTER, DOMAIN, key_of
 
+from support import cql_relay
 from support.account import Account
 from support.imap import Client, Refused
 from support.jmap import Jmap
@@ -481,6 +482,31 @@ def test_the_way_to_lwt_sends_no_more_than_may_wait(moving, session):
     assert b"1024 messages in 8 mailboxes" in ended.stdout
     assert re.search(rb"mailboxes: [\d.]+ %, \d+ mailboxes, \d+ messages changed", ended.stderr), ended.stderr
     assert old_keys(session, one.keyspace) == (0, 0)
+
+
+@pytest.mark.long
+def test_the_way_to_lwt_shows_progress_after_one_mailbox_has_failed(moving, node, session):
+    """Two mailboxes are converted at once. The first cannot be read, and the second is slow until its progress is shown."""
+    one = moving("deferred")
+    for name in ("first", "second"):
+        new_account(one.server, name).deliver(*map(message, range(100)))
+    one.server.stop()
+    with contextlib.closing(cql_relay.CqlRelay(node, session, DATACENTER)) as relay:
+
+        def fail():
+            relay.per_second = 10
+            return cql_relay.unknown_error()
+
+        relay.hold(r"FROM \w+\.messageIdTable WHERE mailboxId = \S+ AND uid > \S+ AND uid <=", fail)
+        one.server.config["cassandra"]["contact_points"] = [f"{relay.address}:{relay.port}"]
+        one.configure("lwt")
+        with subprocess.Popen(one.command("lwt"), stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            counts = (int(count) for line in process.stderr for count in re.findall(rb"(\d+) messages changed", line))
+            first = next(filter(None, counts), None)
+            relay.per_second = None
+            output, errors = process.communicate(timeout=300)
+        assert relay.held and 0 < first < 100
+        assert process.returncode == 0 and b"200 messages in 2 mailboxes" in output, errors
 
 
 def test_random_uids_become_real_ones(moving, session):
