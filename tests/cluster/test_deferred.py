@@ -658,6 +658,9 @@ def served_again(place):
 
 @pytest.mark.long
 def test_the_profile_changes_under_load(crowd, places):
+    # The earlier tests leave about 20,000 messages. Six nodes on two cores convert fewer than 20 a second.
+    for user in set(places[0].cli("user", "list", DOMAIN).stdout.decode().split()) - {crowd.user}:
+        places[0].cli("user", "remove", user, "--yes", timeout=600)
     with crowd:
         for profile in ("lwt", "deferred"):
             time.sleep(SECONDS / 2)
