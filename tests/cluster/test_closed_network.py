@@ -103,13 +103,19 @@ class Practice:
         self.unconfirmed.add(name)
 
     def fetch(self, server):
-        """Fetches and deletes with mpop, and returns whether there was mail. Each message must be the one that was sent."""
+        """Fetches and deletes with mpop, and returns whether there may be more. Each message must be the one that was sent."""
         options = {"host": server.for_clients, "user": self.address, "passwordeval": f"echo {PASSWORD}", "tls": "on", "tls-starttls": "off"}
         options |= {"tls-trust-file": self.trusted, "tls-host-override": server.name}
         options |= {"only-new": "off", "uidls-file": self.maildir.path / "uidls"}
         options |= {"tls-cert-file": self.holder.path, "tls-key-file": self.holder.key_path, "delivery": f"maildir,{self.maildir.path}"}
+        logins = len(server.events("login"))
         result = run("mpop", *(f"--{name}={value}" for name, value in options.items()), timeout=300, check=False)
         is_overtaken = b"Message no longer exists" in result.stderr  # a deletion has arrived from the other datacenter
+        if b"authentication failed" in result.stderr:
+            # Just after a cut, a lock of the other datacenter can arrive before its release, and cannot be checked there yet.
+            refusals = until(lambda: {login["result"] for login in server.events("login")[logins:]} - {"ok"})
+            assert refusals == {"busy"}, server.log_tail()
+            return True
         assert result.returncode == 0 or is_overtaken, result.stderr
         paths = list(self.maildir.path.glob("new/*"))
         for path in paths:
