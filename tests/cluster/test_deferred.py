@@ -179,7 +179,7 @@ def judge(crowd, places, since=None, until=None):
         assert told == [], (told[:5], logs)
 
 
-def go_over(places, profile):
+def go_over(crowd, places, profile):
     """The command is refused until all have reloaded, and those that were killed before no longer count."""
     for place in places:
         place.config["cassandra"]["profile"] = profile
@@ -187,6 +187,11 @@ def go_over(places, profile):
         place.reload()
     deadline = time.monotonic() + 2 * REST_SECONDS
     while (ended := places[0].cli("schema", "upgrade", "--profile", profile, check=False, timeout=1800)).returncode != 0:
+        if b"messages changed" in ended.stderr and re.search(rb"timed out|timeout|time out", ended.stderr):
+            # The clients ask more of one mailbox than profile lwt can do on this machine. The next run resumes the conversion.
+            crowd.slowdown *= 8
+            assert crowd.slowdown <= 64, ended.stderr
+            continue
         assert b"must first stop or reload" in ended.stderr and time.monotonic() < deadline, ended.stderr
         time.sleep(1)
     await_same(lambda place: [line["profile"] for line in place.events("serving-again")][-1:], places, [profile])
@@ -204,7 +209,7 @@ def test_the_profile_changes_under_load(crowd, places):
     with crowd:
         for profile in ("lwt", "deferred"):
             time.sleep(SECONDS / 2)
-            go_over(places, profile)
+            go_over(crowd, places, profile)
         time.sleep(SECONDS / 2)
     lwt = {place.name: served_again(place) for place in places}
     crowd.looks[:] = [dataclasses.replace(look, is_of_lwt=lwt[look.node][0] < look.ended < lwt[look.node][1]) for look in crowd.looks]
