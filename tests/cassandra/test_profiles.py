@@ -49,9 +49,10 @@ def imap(account):
 def select(client, name):
     """Comes again where the server asks for that: copies that were made just before the profile changed wait for a minute."""
     deadline = time.monotonic() + 120
-    while True:
+    for refusals in itertools.count():
         try:
-            return client.select(name)
+            client.select(name)
+            return refusals
         except Refused as refused:
             assert b"[UNAVAILABLE]" in refused.args[0] and time.monotonic() < deadline, refused
             time.sleep(1)
@@ -60,7 +61,7 @@ def select(client, name):
 def seen(account, name=b"INBOX"):
     """All that a mail program may keep of a mailbox."""
     with imap(account) as client:
-        select(client, name)
+        refusals = select(client, name)
         codes = {key: int(value) for line in client.lines for key, value in re.findall(rb"\[(\w+) (\d+)\]", line.octets)}
         found = {}
         if client.mailbox.messages:
@@ -71,7 +72,8 @@ def seen(account, name=b"INBOX"):
                     found[int(items[b"UID"])] = (flags, int(items[b"MODSEQ"][0]), items[b"INTERNALDATE"], items[b"BODY[]"])
         assert len(found) == len(client.mailbox.messages)
         return types.SimpleNamespace(
-            validity=codes[b"UIDVALIDITY"], uid_next=codes[b"UIDNEXT"], highest=codes[b"HIGHESTMODSEQ"], messages=found)
+            validity=codes[b"UIDVALIDITY"], uid_next=codes[b"UIDNEXT"], highest=codes[b"HIGHESTMODSEQ"], messages=found,
+            refusals=refusals)
 
 
 def assert_kept(before, now, new=0):
@@ -562,7 +564,8 @@ def test_uids_that_were_imported_into_lwt_free_are_not_given_again(moving, tmp_p
             assert (now.validity, sorted(now.messages)) == (1234, [*kept, 2000, 2001])
             assert all(row[3].endswith(message(uid)) for uid, row in now.messages.items())
             batches = collections.Counter(now.messages[uid][1] for uid in kept)
-            assert all(count <= 1000 and modseq <= now.highest < 200 for modseq, count in batches.items())
+            assert all(count <= 1000 and modseq <= now.highest for modseq, count in batches.items())
+            assert now.highest < 100 + 4 * now.refusals, "a refused SELECT makes at most four batches"
 
 
 def test_a_second_import_before_the_first_look_takes_no_uid_that_lwt_gave(moving, tmp_path):
