@@ -205,7 +205,7 @@ def served_again(place):
 
 @pytest.mark.long
 def test_the_profile_changes_under_load(crowd, places):
-    """Runs first. The other tests leave about 20,000 messages, and six nodes on two cores convert fewer than 20 a second."""
+    """Runs first. The other tests leave more than 16,000 messages, and six nodes on two cores convert fewer than 20 a second."""
     with crowd:
         for profile in ("lwt", "deferred"):
             time.sleep(SECONDS / 2)
