@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A library to preload, which adds up how long each pthread mutex is held. bench/serial_time.py reads the sums from the file that
- * POSTHOUSE_LOCKS names while the server runs. The file must exist and hold SLOTS zeroed slots.
+ * LD_POSTHOUSE_LOCKS names while the server runs. The file must exist and hold SLOTS zeroed slots. The front process adds to the
+ * same file; it inherits the variable because the name starts with LD_.
  *
  * The clock is the monotonic one, because reading a thread's CPU clock takes longer than most locks are held. One hold counts
  * for at most HOLD_MAX_NS: a longer one usually means that the thread was preempted.
@@ -42,7 +43,7 @@ __attribute__((constructor)) static void start(void)
     *(void **)&next_unlock = dlsym(RTLD_NEXT, "pthread_mutex_unlock");
     *(void **)&next_wait = dlsym(RTLD_NEXT, "pthread_cond_wait");
     *(void **)&next_timed_wait = dlsym(RTLD_NEXT, "pthread_cond_timedwait");
-    const char *path = getenv("POSTHOUSE_LOCKS");
+    const char *path = getenv("LD_POSTHOUSE_LOCKS");
     const int fd = path == NULL ? -1 : open(path, O_RDWR | O_CLOEXEC);
     slots = mmap(NULL, SLOTS * sizeof *slots, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (slots == MAP_FAILED) {

@@ -122,7 +122,7 @@ def held_table(results):
     rows = []
     for kind, title, target in HELD:
         held = [results.get(server, {}).get("held", {}).get(kind) for server in (OURS, *PEERS)]
-        cells = [f"{one['pss_kib']:,.1f} + {one['tables_kib']:.2f} ({one['held']:,})" if one else "-" for one in held]
+        cells = [f"{one['pss_kib']:,.1f} + {one['tables_kib']:z.2f} ({one['held']:,})" if one else "-" for one in held]
         rows.append([title, *cells, str(target)])
     return markdown(head, rows)
 

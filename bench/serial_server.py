@@ -6,12 +6,14 @@ import functools
 import os
 import pathlib
 import re
+import shutil
 import socket
 import struct
 import subprocess
 import unittest.mock
 
 import mail_servers
+import measure
 import servers
 
 LOCK_SLOT = struct.Struct("4Q")  # struct slot of locks.c
@@ -34,7 +36,7 @@ class Posthouse(mail_servers.Posthouse):
 
     def __init__(self, directory: pathlib.Path, binary: pathlib.Path, is_from_init: bool, sink_port: int) -> None:
         super().__init__(directory, binary, has_cheap_hashes=True)
-        self.locks = directory / "locks"
+        self.locks = directory.parent / "locks"
         self.resolver = socket.socket(type=socket.SOCK_DGRAM)
         self.resolver.bind(("127.0.0.1", 0))
         text = self.config.read_text()
@@ -63,17 +65,22 @@ class Posthouse(mail_servers.Posthouse):
 
     def start_with_locks(self, library: pathlib.Path) -> None:
         self.locks.write_bytes(bytes(LOCK_SLOT.size * LOCK_SLOTS))
-        with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(library), POSTHOUSE_LOCKS=str(self.locks)):
+        # The front process may run as another user, who needs both files.
+        self.locks.chmod(0o666)
+        self.locks.parent.chmod(0o711)
+        preloaded = shutil.copy(library, self.locks.parent)
+        with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(preloaded), LD_POSTHOUSE_LOCKS=str(self.locks)):
             self.start()
 
-    def proc(self) -> pathlib.Path:
+    def processes(self) -> list[pathlib.Path]:
+        """Returns the /proc directories of the server, and of its front process if it has one."""
         assert self.process is not None
-        return pathlib.Path(f"/proc/{self.process.pid}")
+        return [pathlib.Path(f"/proc/{pid}") for pid in measure.tree(self.process.pid)]
 
     def thread_ns(self) -> collections.Counter[str]:
         """Returns the CPU time of each thread that is not part of a pool, by name."""
         times = collections.defaultdict(list)
-        for task in (self.proc() / "task").iterdir():
+        for task in [task for process in self.processes() for task in (process / "task").iterdir()]:
             try:
                 times[(task / "comm").read_text().strip()].append(int((task / "schedstat").read_text().split()[0]))
             except OSError:
@@ -87,9 +94,10 @@ class Posthouse(mail_servers.Posthouse):
 
     def lock_name(self, slot: int) -> str:
         caller = LOCK_SLOT.unpack_from(self.locks.read_bytes(), slot * LOCK_SLOT.size)[1]
-        starts: dict[str, int] = {}
-        for start, end, file in re.findall(r"^(\w+)-(\w+) .*? (/.*)$", (self.proc() / "maps").read_text(), re.M):
-            starts.setdefault(file, int(start, 16))
-            if int(start, 16) <= caller < int(end, 16):
-                return source_of(file, caller - starts[file])
+        for process in self.processes():
+            starts: dict[str, int] = {}
+            for start, end, file in re.findall(r"^(\w+)-(\w+) .*? (/.*)$", (process / "maps").read_text(), re.M):
+                starts.setdefault(file, int(start, 16))
+                if int(start, 16) <= caller < int(end, 16):
+                    return source_of(file, caller - starts[file])
         raise RuntimeError(f"no file is mapped at {caller:#x}")

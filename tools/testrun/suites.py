@@ -96,6 +96,7 @@ STEPS = [
     Step("packaging:release", "all", 1200, "peers deb"),
     Step("directory:release", "all", 100, "samba"),
     Step("recipes:release", "all", 120, "peers recipes"),
+    Step("benchmarks:release", "all", 300, "bench"),
     Step("cli:encrypted", "all", 1100, "peers"),
     Step("clients:encrypted", "all", 280, "peers"),
     Step("cassandra:encrypted", "all", 260),
