@@ -34,14 +34,30 @@ def fill(server):
     server.restart()  # seals the full segments
 
 
-@pytest.fixture
-def server():
-    one = Server(settings={**SEGMENTS, "user": "nobody"}, listeners=[{"protocol": "pop3", "address": "127.0.0.1:0", "tls": "starttls"}])
+@contextlib.contextmanager
+def unprivileged_server(prefix=(), **settings):
+    listeners = [{"protocol": "pop3", "address": "127.0.0.1:0", "tls": "starttls"}]
+    one = Server(settings={**SEGMENTS, "user": "nobody", **settings}, listeners=listeners, prefix=prefix)
     one.directory.chmod(0o755)
     one.data_dir.rmdir()
     with one:
         fill(one)
         yield one
+
+
+@pytest.fixture
+def server():
+    with unprivileged_server() as one:
+        yield one
+
+
+@pytest.fixture
+def on_empty_disk(directory):
+    """Hard links are replaced only while a fifth of the file system is free, and the machine's own may have less."""
+    with contextlib.closing(SmallDisk(directory.parent, 256 << 20)) as disk:
+        disk.path.chmod(0o755)
+        with unprivileged_server(disk.prefix, data_dir=str(directory.with_name("data"))) as one:
+            yield one, disk.path / "data", disk.path / directory.name
 
 
 @pytest.fixture
@@ -74,20 +90,21 @@ def findings(server):
 
 
 @pytest.mark.parametrize("words", [[], ["--user", USER]], ids=["site", "user"])
-def test_root_takes_over_the_directory_of_the_servers_user(server, directory, words):
+def test_root_takes_over_the_directory_of_the_servers_user(on_empty_disk, directory, words):
+    server, data, backups = on_empty_disk
     server.cli("backup", directory, "--keep", 5, *words)
-    assert owners(directory) == {0}
-    give_away(directory)
-    shared = [] if words else link_segments(server.data_dir, directory)
+    assert owners(backups) == {0}
+    give_away(backups)
+    shared = [] if words else link_segments(data, backups)
     assert words or "can change or delete" in str(findings(server))
 
     assert b"can no longer write" in server.cli("backup", directory, "--keep", 5, *words).stderr
-    assert owners(directory) == {0}
+    assert owners(backups) == {0}
     assert all(path.stat().st_nlink == 1 for path in shared)
     assert "can change or delete" not in str(findings(server))
     server.stop()
     assert server.cli("backup", directory, "--keep", 5, *words).stderr == b""
-    assert owners(server.data_dir) == {NOBODY.pw_uid}
+    assert owners(data) == {NOBODY.pw_uid}
     server.cli("backup", directory, "--verify")
     Account(server.start(), USER, PASSWORD).assert_holds(*MESSAGES)
     server.cli("restore", directory, "--user", USER)
