@@ -14,8 +14,9 @@ struct ph_periodic {
     struct ph_periodics *list; /* may be NULL */
     LIST_ENTRY(ph_periodic) link;
     struct ph_thread thread;
-    bool has_next; /* these two belong to the thread */
+    bool has_next; /* these three belong to the thread */
     uint64_t next_us;
+    uint64_t finish_by_us; /* 0: no limit */
     atomic_bool is_stopping;
 
     pthread_mutex_t lock; /* for the rest */
@@ -27,7 +28,8 @@ struct ph_periodic {
 };
 
 struct ph_periodics {
-    pthread_mutex_t lock; /* taken before that of a job */
+    atomic_uint finish_ms; /* 0: no limit */
+    pthread_mutex_t lock;  /* taken before that of a job */
     LIST_HEAD(, ph_periodic) jobs;
 };
 
@@ -87,6 +89,8 @@ static void thread_main(void *arg)
     }
     pthread_mutex_unlock(&job->lock);
     if (job->options.finish != NULL) {
+        const unsigned limit_ms = job->list == NULL ? 0 : atomic_load(&job->list->finish_ms);
+        job->finish_by_us = limit_ms == 0 ? 0 : ph_after_ms(limit_ms);
         job->options.finish(job->options.ctx);
     }
 }
@@ -111,6 +115,11 @@ bool ph_periodic_pause(struct ph_periodic *job, uint64_t until_us)
     }
     pthread_mutex_unlock(&job->lock);
     return !ph_periodic_is_stopping(job);
+}
+
+bool ph_periodic_is_overdue(const struct ph_periodic *job)
+{
+    return job->finish_by_us != 0 && ph_now_us() >= job->finish_by_us;
 }
 
 /* ---- Life cycle ---- */
@@ -204,6 +213,11 @@ void ph_periodics_free(struct ph_periodics **jobs)
     pthread_mutex_destroy(&(*jobs)->lock);
     free(*jobs);
     *jobs = NULL;
+}
+
+void ph_periodics_limit_finish(struct ph_periodics *jobs, unsigned limit_ms)
+{
+    atomic_store(&jobs->finish_ms, limit_ms);
 }
 
 static void merge(struct ph_periodic_status *sum, const struct ph_periodic_status *one)

@@ -53,6 +53,8 @@ static inline void ph_periodic_wake(struct ph_periodic *job)
 void ph_periodic_set_next(struct ph_periodic *job, uint64_t due_us);
 /* For `run`: sleeps until UNTIL_US, even if the job is woken. Returns false, and early, if the job is stopping. */
 bool ph_periodic_pause(struct ph_periodic *job, uint64_t until_us);
+/* For `finish`: reports whether it has used up the time of ph_periodics_limit_finish, and should drop the rest of its work. */
+bool ph_periodic_is_overdue(const struct ph_periodic *job);
 
 /* ---- The jobs of one server ---- */
 
@@ -74,6 +76,8 @@ struct ph_periodic_status {
 struct ph_periodics *ph_periodics_new(void);
 /* All its jobs must have been freed. */
 void ph_periodics_free(struct ph_periodics **jobs);
+/* Gives each `finish` that begins from now on LIMIT_MS. Without this call there is no limit. */
+void ph_periodics_limit_finish(struct ph_periodics *jobs, unsigned limit_ms);
 /* Returns the started jobs, sorted by name. Jobs of the same name are merged. JOBS may be NULL. The caller frees the result. */
 struct ph_periodic_status *ph_periodics_list(struct ph_periodics *jobs, size_t *out_count);
 

@@ -23,6 +23,7 @@ struct probe {
     bool has_paused;   /* until the end */
     unsigned runs;
     unsigned finishes;
+    bool is_overdue; /* at the end of `finish` */
 };
 
 static int run(void *ctx, struct ph_error *err)
@@ -42,7 +43,10 @@ static int run(void *ctx, struct ph_error *err)
 
 static void finish(void *ctx)
 {
-    ((struct probe *)ctx)->finishes++;
+    struct probe *probe = ctx;
+    probe->finishes++;
+    ph_sleep_ms(2);
+    probe->is_overdue = ph_periodic_is_overdue(probe->job);
 }
 
 static void create(struct probe *probe, struct ph_periodic_options options)
@@ -236,6 +240,23 @@ static void test_each_server_lists_its_started_jobs(void **state)
     ph_periodics_free(&logs[1].jobs);
 }
 
+static void test_only_a_limit_makes_a_job_overdue(void **state)
+{
+    (void)state;
+    const unsigned limits_ms[] = {0, 1, 3600 * 1000};
+    for (size_t i = 0; i < 3; i++) {
+        struct ph_log log = {.jobs = ph_periodics_new()};
+        struct probe probe;
+        start(&probe, (struct ph_periodic_options){.log = &log});
+        if (limits_ms[i] != 0) {
+            ph_periodics_limit_finish(log.jobs, limits_ms[i]);
+        }
+        end(&probe);
+        assert_int_equal(probe.is_overdue, limits_ms[i] == 1);
+        ph_periodics_free(&log.jobs);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,6 +268,7 @@ int main(void)
         cmocka_unit_test(test_a_stopped_job_does_not_start),
         cmocka_unit_test(test_the_record_of_runs),
         cmocka_unit_test(test_each_server_lists_its_started_jobs),
+        cmocka_unit_test(test_only_a_limit_makes_a_job_overdue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

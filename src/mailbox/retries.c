@@ -53,12 +53,14 @@ static void insert(struct ph_retries *retries, struct ph_retry *retry, unsigned 
 static int run_first(struct ph_retries *retries, struct ph_error *err)
 {
     struct ph_retry *retry = retries->first;
-    const bool may_try = !retries->has_given_up;
+    const char *obstacle = ph_periodic_is_overdue(retries->job) ? "the time for the shutdown is up"
+                           : retries->has_given_up              ? "the store does not answer"
+                                                                : NULL;
     retries->first = retry->next;
     retries->bytes -= retry->bytes;
     pthread_mutex_unlock(&retries->lock);
     const int result =
-        may_try ? retry->attempt(retry, err) : ph_fail(err, PH_EUNAVAILABLE, "the store does not answer");
+        obstacle == NULL ? retry->attempt(retry, err) : ph_fail(err, PH_EUNAVAILABLE, "%s", obstacle);
     pthread_mutex_lock(&retries->lock);
     if (!retries->is_stopping && is_temporary(result)) {
         insert(retries, retry, PAUSE_MS);

@@ -25,7 +25,8 @@ struct ph_retry {
 };
 
 struct ph_retries *ph_retries_new(const struct ph_log *log);
-/* Waits for what is expected, and tries what is queued once more, until one attempt fails. Later entries are dropped. */
+/* Waits for what is expected, and tries what is queued once more, until one attempt fails or the job is overdue (base/periodic.h).
+ * Later entries are dropped. */
 void ph_retries_stop(struct ph_retries *retries);
 void ph_retries_free(struct ph_retries **retries);
 

@@ -4,7 +4,7 @@
 import pathlib
 
 from support import preload
-from support.posthouse import Server
+from support.posthouse import STOP_SECONDS, Server
 
 SOURCES = pathlib.Path(__file__).resolve().parent
 PORTS = {("smtp", "starttls"): 25, ("lmtp", "none"): 24, ("pop3", "starttls"): 110}
@@ -60,6 +60,11 @@ class ClusterServer(Server):
     @property
     def deadline_seconds(self):
         return self.config["cassandra"]["request_timeout_ms"] / 1000
+
+    @property
+    def stop_seconds(self):
+        """A shutdown makes a dozen requests in sequence, so its limit grows with their timeout."""
+        return max(STOP_SECONDS, 12 * self.deadline_seconds)
 
     @property
     def waiting_at_most(self):

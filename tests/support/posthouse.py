@@ -46,6 +46,7 @@ class Server:
     """One posthouse on one data directory. Use as a context manager, or call close()."""
 
     hash_cost = {}  # hash settings of servers that set none. tests/conftest.py lowers them; benchmarks keep the defaults.
+    stop_seconds = STOP_SECONDS
 
     def __init__(self, settings=None, listeners=None, binary=BINARY, host="127.0.0.1", prefix=()):
         """`settings` are configuration keys over the defaults below; `listeners`, if given, replace the standard ones.
@@ -127,10 +128,12 @@ class Server:
         """SIGTERM, and all that an orderly end promises."""
         self.process.send_signal(signal.SIGTERM)
         try:
-            code = self.process.wait(STOP_SECONDS)
+            code = self.process.wait(self.stop_seconds)
         except subprocess.TimeoutExpired:
+            threads = subprocess.run(["cat", *pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/comm")],
+                                     capture_output=True, text=True, check=False).stdout.split()
             self.kill9()
-            raise AssertionError(f"the server did not stop within {STOP_SECONDS} s\n{self.log_tail()}") from None
+            raise AssertionError(f"the server did not stop within {self.stop_seconds} s; threads: {threads}\n{self.log_tail()}") from None
         self.process = None
         self.check_sanitizers()
         assert code == 0, f"the server ended with {code}\n{self.log_tail()}"

@@ -34,6 +34,8 @@ enum { OTHER_DESCRIPTORS = 1024 };
 /* More than there are scrubs, which may take days: nobody is to wait for them. Two of one operation never run at once. */
 enum { TASKS_MAX = 8 };
 enum { LOCK_PATIENCE_MS = 10000, LOCK_PAUSE_MS = 50 };
+/* For the backlog of each job after SIGTERM. systemd kills the server after a minute, and then nothing logs what was left undone. */
+enum { FINISH_SECONDS = 15 };
 
 static bool serves_mail(const struct ph_server *server)
 {
@@ -294,6 +296,9 @@ static void stop_by_signal(void *ctx, int number)
     ph_pickup_stop(server->sendmail_spool.pickup);
     ph_server_milters_stop(&server->milters);
     ph_server_outbound_stop(&server->outbound);
+    const unsigned seconds = server->root.workers.stop_seconds;
+    ph_periodics_limit_finish(server->log.jobs,
+                              1000U * (seconds > FINISH_SECONDS ? seconds : FINISH_SECONDS));
     pthread_mutex_unlock(&server->reload_lock);
     ph_pool_stop(server->pool);
     if (has_store) {

@@ -119,7 +119,7 @@ static void report_dropped(struct ph_change_log *log)
     }
 }
 
-/* Runs what is queued without waiting for its time, until the first failure. */
+/* Runs what is queued without waiting for its time, until the first failure or until the job is overdue. */
 static void drain(void *ctx)
 {
     struct ph_change_log *log = ctx;
@@ -128,7 +128,8 @@ static void drain(void *ctx)
     for (struct ph_change_followup *followup = pop(log, UINT64_MAX); followup != NULL;
          followup = pop(log, UINT64_MAX)) {
         pthread_mutex_unlock(&log->lock);
-        has_failed = has_failed || perform(log, followup, &(struct ph_error){0}) != PH_OK;
+        has_failed = has_failed || ph_periodic_is_overdue(log->job) ||
+                     perform(log, followup, &(struct ph_error){0}) != PH_OK;
         pthread_mutex_lock(&log->lock);
         log->dropped_changes += has_failed ? followup->count : 0;
         free(followup);
