@@ -208,6 +208,38 @@ def test_each_statement_of_the_other_deletions_fails(site):
         check_each_statement(site, operation)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("is_slow", [False, True])
+def test_a_backlog_of_repairs_does_not_hold_up_the_shutdown(site, is_slow):
+    """A slow store would need minutes for it, and systemd kills the server after one. What is left is logged, and can be repaired."""
+    sessions = 60
+    account = filled_account(site, sessions)
+    ids = account.uidl()
+    with site.relay.failing(TRUTH_REMOVAL, cql_relay.unknown_error()):
+        for _ in range(sessions):
+            with contextlib.suppress(poplib.error_proto), account.pop3() as client:
+                client.dele(1)
+        site.relay.per_second = 15 if is_slow else None
+    try:
+        if is_slow:
+            site.server.process.terminate()
+            until(lambda: any("the time for the shutdown is up" in line["reason"] for line in site.server.events("cleanup-abandoned")))
+        if is_slow and not site.is_shared:
+            site.relay.per_second = 2  # the change log comes next, and needs fewer requests
+            until(lambda: site.server.events("change-log-incomplete"))
+    finally:
+        site.relay.per_second = None
+        site.server.stop()
+        abandoned = site.server.events("cleanup-abandoned") + site.server.events("change-log-incomplete")
+        site.server.start()
+    assert bool(abandoned) == is_slow, abandoned
+    if is_slow:
+        repair(site.server, "fix-pop3-inconsistencies")
+        repair(site.server, "solve-message-inconsistencies")
+    wait_for_agreement(site, account, ids, "the shutdown")
+    assert account.count() == 0
+
+
 def test_a_delivery_whose_listing_rows_fail_is_completed(site):
     account = filled_account(site)
     site.relay.hold(LISTING, cql_relay.unknown_error())
