@@ -4,6 +4,7 @@ beside them. The system calls that a server may not make end it here."""
 
 import json
 import poplib
+import signal
 import smtplib
 import subprocess
 import time
@@ -13,6 +14,7 @@ from one_node import DOMAIN
 
 from support.account import Account
 from support.posthouse import Server
+from support.process import until
 
 PASSWORD = "correct-horse-battery"
 SMALL = b"From: a@example.net\r\nSubject: small\r\n\r\n.a dot, and \xc3\xa4\r\n"
@@ -140,6 +142,30 @@ def test_a_session_that_is_cut_off_deletes_nothing_and_lets_go(nodes, user):
             assert "[IN-USE]" in str(refused)
     assert other.stat()[0] == 1
     other.quit()
+
+
+@pytest.mark.long
+def test_a_server_logs_that_a_session_has_lost_its_lock(nodes, user):
+    def second_session():
+        try:
+            return session_on(nodes[1], user)
+        except poplib.error_proto as refused:
+            assert "[IN-USE]" in str(refused)
+            return None
+
+    on(nodes[0], user).deliver(SMALL)
+    held = session_on(nodes[0], user)
+    nodes[0].process.send_signal(signal.SIGSTOP)
+    try:
+        other = until(second_session)
+    finally:
+        nodes[0].process.send_signal(signal.SIGCONT)
+    with pytest.raises(poplib.error_proto, match=r"\[SYS/TEMP\]"):
+        held.retr(1)
+    other.quit()
+    assert b"Subject: small" in held.retr(1)[1]
+    held.quit()
+    assert len(until(lambda: nodes[0].events("maildrop-lock-lost"))) == 1
 
 
 # ---- The administrator ----

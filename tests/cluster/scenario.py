@@ -2,6 +2,7 @@
 """A test's users and their mail, on Posthouse nodes in all datacenters: load runs, something happens to the cluster, and
 in the end everything is read and judged."""
 
+import datetime
 import itertools
 import time
 
@@ -58,17 +59,23 @@ class Scenario:
         time.sleep(seconds)
         assert not self.load.errors, self.load.errors
 
-    def assert_served(self, nodes, since, until, deliveries=10, sessions=3):
+    def assert_served(self, nodes, since, until, deliveries=10, sessions=3, lost_locks=()):
         """Clients of those nodes noticed nothing in that time, and there were some."""
-        told = mail_load.trouble(self.history, nodes, since, until)
+        told = mail_load.trouble(self.history, nodes, since, until, lost_locks)
         assert not told, f"{len(told)} clients of {nodes} were told\n" + "\n".join(told[:SHOWN] + self.reasons(nodes))
         done = mail_load.worked(self.history, nodes, since, until)
         assert done[0] >= deliveries and done[1] >= sessions, f"{done} deliveries and sessions at {nodes}"
 
+    def lost_locks(self):
+        """Returns (node, time on the history's clock) for each command that failed because its maildrop lock had lapsed."""
+        offset = time.monotonic() - time.time()
+        return [(place.name, datetime.datetime.fromisoformat(line["time"]).timestamp() + offset)
+                for place in self.places for line in place.events("maildrop-lock-lost", of_all_starts=True)]
+
     def reasons(self, nodes):
-        """What the logs of those nodes say of trouble, since each was started."""
+        """What the logs of those nodes say of trouble."""
         logged = [(place.name, line) for place in self.places if place.name in nodes
-                  for event in ("trouble", "store-write-failed") for line in place.events(event)]
+                  for event in ("maildrop-lock-lost", "trouble", "store-write-failed") for line in place.events(event, of_all_starts=True)]
         return [f"{line['time']} {name}: {line['event']}: {line.get('reason')}" for name, line in logged][-SHOWN:]
 
     def await_answers(self, until):

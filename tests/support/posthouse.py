@@ -185,20 +185,20 @@ class Server:
 
     # ---- Log ----
 
-    def log_text(self):
-        """The log since the last start."""
+    def log_text(self, of_all_starts=False):
+        """The log, by default since the last start."""
         if not self.log_path.exists():
             return ""
         with open(self.log_path, "rb") as log:
-            log.seek(self._start_offset)
+            log.seek(0 if of_all_starts else self._start_offset)
             return log.read().decode(errors="replace")
 
     def log_tail(self, characters=4000):
         return self.log_text()[-characters:]
 
-    def events(self, name):
-        """The log lines of one event since the last start, each as a dictionary. A line still being written is left out."""
-        complete_lines = self.log_text().split("\n")[:-1]
+    def events(self, name, of_all_starts=False):
+        """The lines of one event in `log_text`, each as a dictionary. A line still being written is left out."""
+        complete_lines = self.log_text(of_all_starts).split("\n")[:-1]
         fields = [fields_of(line) for line in complete_lines if f"event={name}" in line]
         return [line for line in fields if line.get("event") == name]
 

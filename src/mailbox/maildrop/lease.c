@@ -150,6 +150,12 @@ int ph_lease_confirm(struct ph_lease *lease, struct ph_error *err)
         pthread_mutex_lock(&leases->mutex);
         lease->expires_us = begun_us + VALID_US;
         pthread_mutex_unlock(&leases->mutex);
+    } else if (result == PH_EBUSY) {
+        char mailbox[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(&lease->lock.mailbox, mailbox);
+        ph_log_event(leases->node->log, PH_LOG_WARNING, "maildrop-lock-lost",
+                     "the lock of mailbox %s was not renewed in time, and another session has claimed it",
+                     mailbox);
     }
     return result;
 }
