@@ -4,7 +4,7 @@
  *
  *     REQUESTS_STAY_LOCAL   what is asked of every datacenter is asked of its own alone, and so is consensus
  *     REQUESTS_SAY          "old|new", both of one length: statements are prepared with the second in place of the first
- *     REQUESTS_BATCH_MS     every batch is sent this many milliseconds late
+ *     REQUESTS_GATE         names a file. While it exists, a conditional batch is held back, and the file then has one byte
  *     REQUESTS_LEFT         names a file. From when that is there the process sends as many statements as it says, and is killed
  *                           in place of the next
  *
@@ -60,13 +60,9 @@ static void lower(uint8_t level[2])
     level[1] = level[1] == EACH_QUORUM ? LOCAL_QUORUM : level[1] == SERIAL ? LOCAL_SERIAL : level[1];
 }
 
-static void keep_local(int opcode, uint8_t *at)
+/* Returns the position of the consistency level in the batch at AT. The flags follow it. */
+static uint8_t *batch_level(uint8_t *at)
 {
-    if (opcode == EXECUTE) {
-        skip(&at, 2);
-        lower(at);
-        return;
-    }
     at++;
     for (int statements = take(&at, 2); statements > 0; statements--) {
         bool is_prepared = take(&at, 1) != 0;
@@ -75,6 +71,17 @@ static void keep_local(int opcode, uint8_t *at)
             skip(&at, 4);
         }
     }
+    return at;
+}
+
+static void keep_local(int opcode, uint8_t *at)
+{
+    if (opcode == EXECUTE) {
+        skip(&at, 2);
+        lower(at);
+        return;
+    }
+    at = batch_level(at);
     lower(at);
     if ((at[2] & HAS_SERIAL) != 0) {
         lower(at + 3);
@@ -123,8 +130,11 @@ ssize_t send(int fd, const void *buf, size_t len, int flags)
         if (is_statement && getenv("REQUESTS_STAY_LOCAL") != NULL) {
             keep_local(opcode, body);
         }
-        if (is_statement && opcode == BATCH && getenv("REQUESTS_BATCH_MS") != NULL) {
-            usleep(1000 * (useconds_t)strtoul(getenv("REQUESTS_BATCH_MS"), NULL, 10));
+        const char *gate = getenv("REQUESTS_GATE");
+        if (is_statement && opcode == BATCH && gate != NULL && (batch_level(body)[2] & HAS_SERIAL) != 0) {
+            while (truncate(gate, 1) == 0) {
+                usleep(10 * 1000);
+            }
         }
         if (end <= len && opcode == PREPARE && getenv("REQUESTS_SAY") != NULL) {
             say_otherwise(body, end - at - HEADER_BYTES, getenv("REQUESTS_SAY"));

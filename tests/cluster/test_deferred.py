@@ -502,23 +502,30 @@ def test_who_leaves_no_mark_is_found_out(crowd, places):
 
 @pytest.mark.long
 def test_who_gives_numbers_behind_the_back_of_others_is_found_out(crowd, places):
-    """A batch applies though another came between. Batches at the same moment mostly agree, so one server sends its own late."""
-    crowd.deliver(places[0])
-    await_all(crowd, places[0])
-    deadline = time.monotonic() + REST_SECONDS
-    found = []
+    """With a weaker condition, a batch that is held back applies after two later ones, and takes UIDNEXT back."""
+    here, neighbour = places[:2]
+    gate = here.data_dir / "batch-gate"  # the sandbox allows writes only there
+    crowd.deliver(here)
+    await_all(crowd, here)
     try:
-        for place in places:
-            place.restart_with("requests.c", REQUESTS_SAY="AND uid = ? IF modSeq = ?|AND uid = ? IF modSeq >=?",
-                               REQUESTS_BATCH_MS=300 if place is places[0] else 0)
-        with contextlib.suppress(AssertionError), crowd:  # a session may see for itself that a rule is broken
-            while not found and time.monotonic() < deadline:
-                time.sleep(1)
-                found = look_checker.check(list(crowd.looks), set(), list(crowd.deeds), [], copies=list(crowd.copies))
+        here.restart_with("requests.c", REQUESTS_SAY="AND uid = ? IF modSeq = ?|AND uid = ? IF modSeq >=?", REQUESTS_GATE=gate)
+        crowd.deliver(neighbour)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            gate.touch()
+            try:
+                late = pool.submit(await_look, crowd, here)
+                await_same(lambda _: gate.stat().st_size, [here], 1)
+                await_all(crowd, neighbour)
+                crowd.deliver(neighbour)
+                assert await_all(crowd, neighbour).uid_next == 4
+            finally:
+                gate.unlink()
+            late.result()
     finally:
-        for place in places:
-            place.restart_with(None)
-    assert found
+        here.restart_with(None)
+    await_look(crowd, here)
+    found = look_checker.check(crowd.looks, set(), [], [])
+    assert any(line.startswith(f"{here.name} told UIDNEXT 3 ") for line in found), found
 
 
 def test_who_idles_hears_of_the_other_datacenter(crowd, places):
