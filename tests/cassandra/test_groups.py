@@ -4,13 +4,13 @@
 import collections
 import concurrent.futures
 import contextlib
-import json
 import os
 import time
 
 import pytest
 from cassandra.query import BatchStatement, BatchType
 from one_node import DATACENTER
+from test_budgets import figures
 
 from support import cql_relay, groups
 from support.posthouse import Server
@@ -83,9 +83,9 @@ def test_every_member_gets_the_message(site, store_rows, mailbox_sizes, count):
     if site.config["cassandra"]["profile"] == "deferred":
         # With empty caches, members are looked up in parallel, not in a round trip each.
         site.restart()
-        at_start = json.loads(site.cli("--json", "status").stdout)["rounds"]
+        at_start = figures(site).rounds
         groups.send(site)
-        assert json.loads(site.cli("--json", "status").stdout)["rounds"] - at_start < count / 5
+        assert figures(site).rounds - at_start < count / 5
         assert mailbox_sizes() == [2] * (count + 2)
 
 
