@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "db/cluster.h"
 #include "db/optional.h"
+#include "db/statement_ids.h"
 #include "store/cluster/change_log.h"
 
 #define SECONDS(count) ((uint64_t)(count)*1000 * 1000)
@@ -263,7 +264,7 @@ static int copy_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
     return ph_store_annotation_take(rows, PH_BYTES("#"), ph_state_rows_add, ctx, err);
 }
 
-static struct ph_db_read read_of(enum ph_stmt stmt, struct ph_value first, struct ph_value second,
+static struct ph_db_read read_of(ph_stmt_id stmt, struct ph_value first, struct ph_value second,
                                  struct ph_arena *arena)
 {
     const struct ph_value params[] = {first, second};
@@ -393,7 +394,7 @@ struct reads {
     PH_ARRAY(struct ph_db_read) list;
 };
 
-static void add_read(struct reads *reads, enum ph_stmt stmt, struct ph_value first, struct ph_value second)
+static void add_read(struct reads *reads, ph_stmt_id stmt, struct ph_value first, struct ph_value second)
 {
     ph_array_push(&reads->list, read_of(stmt, first, second, reads->arena));
 }

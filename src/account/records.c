@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "account/record_rows.h"
+#include "db/statement_ids.h"
 #include "store/mailbox/annotation.h"
 
 /* ---- Where a record is ---- */
@@ -57,7 +58,7 @@ static struct ph_bytes stored_key(enum ph_record_id kind, struct ph_bytes key, s
     return join(ph_record_kind((int)kind)->partition.prefix, key, arena);
 }
 
-static struct ph_db_read read_of(enum ph_stmt stmt, enum ph_record_id kind, struct ph_bytes owner,
+static struct ph_db_read read_of(ph_stmt_id stmt, enum ph_record_id kind, struct ph_bytes owner,
                                  struct ph_bytes key, struct ph_arena *arena)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);

@@ -6,6 +6,7 @@
 #include "account/state_rows.h"
 
 #include "account/record_rows.h"
+#include "db/statement_ids.h"
 
 enum { FIRST_CUT = 0x01, SECOND_CUT = ' ', LAST_CUT = 0x7f, PREFIX_BYTES_MAX = 300 };
 

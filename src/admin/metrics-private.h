@@ -8,6 +8,7 @@
 
 #include "admin/operations/operations-private.h"
 #include "base/arena.h"
+#include "base/metric_ids.h"
 #include "base/metrics_text.h"
 #include "store/task_row.h"
 

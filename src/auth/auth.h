@@ -91,7 +91,7 @@ struct ph_bytes ph_login_user(const struct ph_login *login);
 /* After a success: what the user logged in with (auth/access.h); the login's memory. */
 const char *ph_login_credential(const struct ph_login *login);
 const struct ph_error *ph_login_error(const struct ph_login *login);
-/* What of enum ph_count (base/metrics.h) counts a login that ended so: PH_OK, or an error class. */
+/* What of enum ph_count (base/metric_ids.h) counts a login that ended so: PH_OK, or an error class. */
 unsigned ph_login_count(int result);
 /* Wipes and frees; only between a DONE and the next step. */
 void ph_login_free(struct ph_login **login);

@@ -36,6 +36,7 @@
 #include "auth/support.h"
 #include "base/fair_queue.h"
 #include "base/mem.h"
+#include "base/metric_ids.h"
 #include "base/metrics.h"
 
 enum { CLAIMED_NAME_MAX = 1024, PREPARED_NAME_MAX = 4 * PH_ADDRESS_MAX };

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/metric_ids.h"
 
 enum { PROTOCOLS_MAX = 16, CACHE_LINE = 64 };
 

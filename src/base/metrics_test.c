@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/metric_ids.h"
 #include "base/metrics_text.h"
 
 static const char *name_of_two(unsigned number)

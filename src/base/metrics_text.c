@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "base/metric_ids.h"
+
 enum { LABELS_MAX = 4, VALUE_MAX = 32 };
 
 /* ---- Lines ---- */

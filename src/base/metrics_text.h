@@ -10,6 +10,7 @@
 #define PH_BASE_METRICS_TEXT_H
 
 #include "base/buf.h"
+#include "base/metric_ids.h"
 #include "base/metrics.h"
 
 struct ph_metrics_text {

@@ -19,6 +19,7 @@
 #include "blob/s3/store.h"
 #include "blob/segment/fixture.h"
 #include "db/encryption.h"
+#include "db/statement_ids.h"
 #ifdef PH_WITH_CASSANDRA
 #include "db/cassandra/test_keyspace.h"
 #endif

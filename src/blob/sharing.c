@@ -5,7 +5,9 @@
  */
 #include "blob/sharing.h"
 
-static int apply(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
+#include "db/statement_ids.h"
+
+static int apply(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
                  struct ph_error *err)
 {
     struct ph_arena arena;
@@ -19,7 +21,7 @@ static int apply(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *par
 }
 
 /* Rows of STMT, of ID, counted up to MAX. */
-static int count_rows(struct ph_db *db, enum ph_stmt stmt, const struct ph_uuid *id, unsigned max,
+static int count_rows(struct ph_db *db, ph_stmt_id stmt, const struct ph_uuid *id, unsigned max,
                       unsigned *out_count, struct ph_error *err)
 {
     struct ph_rows *rows;
@@ -88,7 +90,7 @@ int ph_sharing_walk_releases(struct ph_db *db, struct ph_bytes after, ph_blob_ea
     return ph_sharing_walk(db, PH_STMT_CONTENT_RELEASES_WALK, MARK, after, each, ctx, err);
 }
 
-int ph_sharing_walk(struct ph_db *db, enum ph_stmt stmt, char mark, struct ph_bytes after, ph_blob_each *each,
+int ph_sharing_walk(struct ph_db *db, ph_stmt_id stmt, char mark, struct ph_bytes after, ph_blob_each *each,
                     void *ctx, struct ph_error *err)
 {
     struct ph_rows *rows;

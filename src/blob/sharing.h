@@ -25,7 +25,7 @@ int ph_sharing_walk_releases(struct ph_db *db, struct ph_bytes after, ph_blob_ea
                              struct ph_error *err) PH_MUST_USE;
 bool ph_sharing_is_position(struct ph_bytes position);
 /* The partitions of STMT (token, id), with positions that begin with MARK. */
-int ph_sharing_walk(struct ph_db *db, enum ph_stmt stmt, char mark, struct ph_bytes after, ph_blob_each *each,
+int ph_sharing_walk(struct ph_db *db, ph_stmt_id stmt, char mark, struct ph_bytes after, ph_blob_each *each,
                     void *ctx, struct ph_error *err) PH_MUST_USE;
 /* What is noted of a blob goes. */
 int ph_sharing_discard(struct ph_db *db, const struct ph_uuid *id, struct ph_error *err) PH_MUST_USE;

@@ -15,13 +15,14 @@
 #include "db/holds.h"
 #include "db/key_row.h"
 #include "db/lock_out.h"
+#include "db/statement_ids.h"
 
 struct ph_db_engine {
     struct ph_db_traits traits;
     /* Calls ph_db_rows_begin, ph_db_count, ph_db_count_conditional and ph_db_count_round itself; else the front does for reads and rounds
      * of reads, and the engine for writes. */
     bool counts_itself;
-    int (*query)(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
+    int (*query)(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
                  struct ph_rows **out_rows, struct ph_error *err);
     /* A query in two halves, for db/ahead.h; NULL in a local engine. send points READ's parameters to a copy in the rows, or returns
      * NULL. receive waits, and on failure ends the rows. */
@@ -47,7 +48,7 @@ struct ph_db_engine {
     bool (*cell_uuid)(const struct ph_rows *rows, unsigned column, struct ph_uuid *out_value);
     /* Calls ph_plan_run_hooks in the order of applying, and ph_plan_finish once the outcome stands. */
     void (*submit)(struct ph_db *db, struct ph_plan *plan);
-    void (*make_ready)(struct ph_db *db, enum ph_stmt stmt); /* NULL: it always is */
+    void (*make_ready)(struct ph_db *db, ph_stmt_id stmt); /* NULL: it always is */
     int (*apply_whole)(struct ph_db *db, struct ph_plan *plan,
                        struct ph_error *err); /* NULL: all plans are whole */
     void (*set_companion)(struct ph_db *db, const struct ph_db_companion *companion);
@@ -110,7 +111,7 @@ struct ph_db {
 
 struct ph_rows {
     struct ph_db *db;
-    enum ph_stmt stmt;
+    ph_stmt_id stmt;
     uint64_t started_us;
     bool has_failed;
     bool was_sliced;
@@ -123,10 +124,10 @@ void ph_db_rows_begin(struct ph_rows *rows, struct ph_db *db, const struct ph_db
 /* For engines: frees that again. */
 void ph_db_rows_fini(struct ph_rows *rows);
 /* For engines: one run of a writing statement (of any, where the engine counts itself), for SPAN. */
-void ph_db_count(struct ph_db *db, enum ph_stmt stmt, const struct ph_span *span, uint64_t spent_us,
+void ph_db_count(struct ph_db *db, ph_stmt_id stmt, const struct ph_span *span, uint64_t spent_us,
                  bool has_failed);
-void ph_db_count_conditional(struct ph_db *db, enum ph_stmt stmt);
-void ph_db_count_round(struct ph_db *db, enum ph_stmt stmt); /* the first statement of the read or plan */
+void ph_db_count_conditional(struct ph_db *db, ph_stmt_id stmt);
+void ph_db_count_round(struct ph_db *db, ph_stmt_id stmt); /* the first statement of the read or plan */
 
 void ph_date_guard_free(struct ph_date_guard *guard);
 
@@ -136,7 +137,7 @@ enum ph_lists_of {
     PH_LISTS_OF_FIRST, /* the mailbox's that is its first parameter */
     PH_LISTS_OF_ALL,   /* any */
 };
-enum ph_lists_of ph_stmt_lists(enum ph_stmt stmt);
+enum ph_lists_of ph_stmt_lists(ph_stmt_id stmt);
 /* For the engine that is local: between the commit of PLAN and its end, whatever the outcome. */
 void ph_db_lists_note(struct ph_db *db, const struct ph_plan *plan);
 

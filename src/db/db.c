@@ -19,7 +19,7 @@
 #include "db/separator.h"
 #include "net/pool.h"
 
-void ph_db_count(struct ph_db *db, enum ph_stmt stmt, const struct ph_span *span, uint64_t spent_us,
+void ph_db_count(struct ph_db *db, ph_stmt_id stmt, const struct ph_span *span, uint64_t spent_us,
                  bool has_failed)
 {
     struct ph_stmt_counters *counters = &db->counters[stmt];
@@ -34,12 +34,12 @@ void ph_db_count(struct ph_db *db, enum ph_stmt stmt, const struct ph_span *span
     ph_span_put_below(span, ph_stmt_info(stmt)->name, spent_us, has_failed);
 }
 
-void ph_db_count_conditional(struct ph_db *db, enum ph_stmt stmt)
+void ph_db_count_conditional(struct ph_db *db, ph_stmt_id stmt)
 {
     atomic_fetch_add_explicit(&db->counters[stmt].conditional, 1, memory_order_relaxed);
 }
 
-void ph_db_count_round(struct ph_db *db, enum ph_stmt stmt)
+void ph_db_count_round(struct ph_db *db, ph_stmt_id stmt)
 {
     atomic_fetch_add_explicit(&db->counters[stmt].rounds, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&db->rounds, 1, memory_order_relaxed);
@@ -166,7 +166,7 @@ unsigned ph_db_waiting(struct ph_db *db)
     return db->engine->waiting(db);
 }
 
-void ph_db_stats(struct ph_db *db, enum ph_stmt stmt, struct ph_stmt_stats *out_stats)
+void ph_db_stats(struct ph_db *db, ph_stmt_id stmt, struct ph_stmt_stats *out_stats)
 {
     const struct ph_stmt_counters *counters = &db->counters[stmt];
     *out_stats = (struct ph_stmt_stats){
@@ -199,8 +199,8 @@ void ph_db_rows_fini(struct ph_rows *rows)
     ph_decrypted_row_free(&rows->decrypted);
 }
 
-int ph_db_query_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
-                       unsigned param_count, struct ph_rows **out_rows, struct ph_error *err)
+int ph_db_query_values(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
+                       struct ph_rows **out_rows, struct ph_error *err)
 {
     assert(ph_stmt_info(stmt)->kind == PH_STMT_READ);
     uint64_t started_us = ph_mono_us(db->clock);
@@ -343,7 +343,7 @@ int ph_db_apply(struct ph_db *db, struct ph_plan *plan, struct ph_error *err)
     return wait_for(&waiter, plan, err);
 }
 
-void ph_db_make_ready(struct ph_db *db, enum ph_stmt stmt)
+void ph_db_make_ready(struct ph_db *db, ph_stmt_id stmt)
 {
     if (db->engine->make_ready != NULL) {
         db->engine->make_ready(db, stmt);

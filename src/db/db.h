@@ -54,8 +54,8 @@ const _Atomic uint64_t *ph_db_set_lease(const _Atomic uint64_t *deadline_us);
 /* ---- Reading ---- */
 
 /* Starts a read. *OUT_ROWS holds a connection of the engine: be done with it soon, and always call ph_rows_end. Params are copied. */
-int ph_db_query_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
-                       unsigned param_count, struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
+int ph_db_query_values(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
+                       struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
 #define ph_db_query(db, out_rows, err, stmt, ...)                                                            \
     ph_db_query_values((db), (stmt), (const struct ph_value[]){__VA_ARGS__},                                 \
                        (unsigned)(sizeof((const struct ph_value[]){__VA_ARGS__}) / sizeof(struct ph_value)), \
@@ -77,7 +77,7 @@ bool ph_row_uuid(const struct ph_rows *rows, unsigned column, struct ph_uuid *ou
 /* ---- Reading side by side ---- */
 
 struct ph_db_read {
-    enum ph_stmt stmt;
+    ph_stmt_id stmt;
     unsigned param_count;
     const struct ph_value *params;
 };
@@ -121,7 +121,7 @@ int ph_db_apply(struct ph_db *db, struct ph_plan *plan, struct ph_error *err) PH
 
 /* For who will submit STMT from a completion, which must not block: an engine may have to get ready for its first use, and does so
  * now. A failure shows when it is submitted. Blocking. */
-void ph_db_make_ready(struct ph_db *db, enum ph_stmt stmt);
+void ph_db_make_ready(struct ph_db *db, ph_stmt_id stmt);
 
 /* As ph_db_apply, of statements that are all of one partition: all or nothing, also where the engine has no transactions. Every
  * datacenter has it on a quorum then. PH_ECONFLICT: a condition is not met, and nothing was changed. Hooks are not run. */
@@ -179,6 +179,6 @@ struct ph_db_remote_stats {
 void ph_db_remote_stats(struct ph_db *db, struct ph_db_remote_stats *out_stats);
 /* To be called now and then: asks the machines of such an engine how large their part is, every few minutes. Does not wait. */
 void ph_db_measure(struct ph_db *db);
-void ph_db_stats(struct ph_db *db, enum ph_stmt stmt, struct ph_stmt_stats *out_stats);
+void ph_db_stats(struct ph_db *db, ph_stmt_id stmt, struct ph_stmt_stats *out_stats);
 
 #endif

@@ -6,6 +6,7 @@
 #include "db/encrypted_columns.h"
 
 #include "db/restored.h"
+#include "db/statement_ids.h"
 
 /* A mark's value is its time of expiry, which ANNOTATION_PURGE compares. */
 static bool is_mark(struct ph_bytes key)
@@ -131,7 +132,7 @@ static const struct ph_encrypted_statement statements[PH_STMT_COUNT] = {
 };
 /* clang-format on */
 
-const struct ph_encrypted_statement *ph_encrypted_statement(enum ph_stmt stmt)
+const struct ph_encrypted_statement *ph_encrypted_statement(ph_stmt_id stmt)
 {
     return statements[stmt].places[0].column != NULL ? &statements[stmt] : NULL;
 }

@@ -43,6 +43,6 @@ struct ph_encrypted_statement {
 };
 
 /* Returns NULL if STMT neither binds nor returns an encrypted value. */
-const struct ph_encrypted_statement *ph_encrypted_statement(enum ph_stmt stmt);
+const struct ph_encrypted_statement *ph_encrypted_statement(ph_stmt_id stmt);
 
 #endif

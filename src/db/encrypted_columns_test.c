@@ -12,6 +12,7 @@
 
 #include "db/cassandra/cql.h"
 #include "db/sqlite/engine.h"
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
@@ -67,7 +68,7 @@ static const char *const readable[][2] = {
 };
 
 /* These name an encrypted column, but neither bind nor use its value. */
-static const enum ph_stmt without_values[] = {
+static const ph_stmt_id without_values[] = {
     /* They copy it between tables. */
     PH_STMT_CHECK_MESSAGE_ID_SET,
     PH_STMT_CHECK_TRUTH_FROM_MESSAGE_ID,
@@ -90,7 +91,7 @@ static int collect_columns(void **state)
 {
     (void)state;
     for (unsigned stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
-        const struct ph_encrypted_statement *statement = ph_encrypted_statement((enum ph_stmt)stmt);
+        const struct ph_encrypted_statement *statement = ph_encrypted_statement((ph_stmt_id)stmt);
         for (size_t i = 0; statement != NULL && i < PH_ENCRYPTED_PLACES_MAX; i++) {
             bool is_known = statement->places[i].column == NULL;
             for (size_t k = 0; k < column_count; k++) {
@@ -309,7 +310,7 @@ static bool is_equated(struct ph_bytes text, struct ph_bytes name, unsigned numb
 }
 
 /* A wrong position would bind a value to something else than its row, and other statements could not read it. */
-static void check_keys(enum ph_stmt stmt, struct ph_bytes text, const struct ph_encrypted_column *column)
+static void check_keys(ph_stmt_id stmt, struct ph_bytes text, const struct ph_encrypted_column *column)
 {
     const struct ph_encrypted_statement *statement = ph_encrypted_statement(stmt);
     for (size_t i = 0; statement != NULL && i < PH_ROW_KEYS_MAX && column->keys[i].name != NULL; i++) {
@@ -330,7 +331,7 @@ static void check_keys(enum ph_stmt stmt, struct ph_bytes text, const struct ph_
 }
 
 /* Returns the positions of COLUMN in SQL, a text of STMT. Bit 0 says that SQL names it. */
-static uint32_t found_in(enum ph_stmt stmt, const char *sql, const struct ph_encrypted_column *column)
+static uint32_t found_in(ph_stmt_id stmt, const char *sql, const struct ph_encrypted_column *column)
 {
     const struct ph_bytes text = ph_bytes_str(sql);
     if (!is_named(column, text, text)) {
@@ -344,7 +345,7 @@ static uint32_t found_in(enum ph_stmt stmt, const char *sql, const struct ph_enc
            (ph_stmt_info(stmt)->kind == PH_STMT_READ ? selected_at : written_from)(text, name_of(column));
 }
 
-static void check_statement(enum ph_stmt stmt, const struct ph_encrypted_column *column)
+static void check_statement(ph_stmt_id stmt, const struct ph_encrypted_column *column)
 {
     const struct ph_encrypted_statement *statement = ph_encrypted_statement(stmt);
     uint32_t declared = 0;
@@ -373,7 +374,7 @@ static void every_statement_declares_its_encrypted_columns(void **state)
             is_exempt = is_exempt || without_values[i] == stmt;
         }
         for (size_t i = 0; !is_exempt && i < column_count; i++) {
-            check_statement((enum ph_stmt)stmt, columns[i]);
+            check_statement((ph_stmt_id)stmt, columns[i]);
         }
     }
 }

@@ -96,8 +96,8 @@ static bool binds_values(const struct ph_db *db)
 
 /* ---- Writing ---- */
 
-bool ph_encrypt_param(const struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
-                      unsigned number, struct ph_arena *arena, struct ph_value *out_stored)
+bool ph_encrypt_param(const struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned number,
+                      struct ph_arena *arena, struct ph_value *out_stored)
 {
     const struct ph_encrypted_statement *statement = ph_encrypted_statement(stmt);
     const int place =

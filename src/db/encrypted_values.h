@@ -14,8 +14,8 @@
 /* ---- Writing ---- */
 
 /* Returns false unless parameter NUMBER (from 1) of STMT must be encrypted. The stored form lives in ARENA. DB has a cipher. */
-bool ph_encrypt_param(const struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
-                      unsigned number, struct ph_arena *arena, struct ph_value *out_stored);
+bool ph_encrypt_param(const struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned number,
+                      struct ph_arena *arena, struct ph_value *out_stored);
 
 /* ---- Reading ---- */
 

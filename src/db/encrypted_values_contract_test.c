@@ -10,6 +10,7 @@
 #include "db/db-private.h"
 #include "db/encryption.h"
 #include "db/restored.h"
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 #include "db/text_index.h"
 
@@ -55,7 +56,7 @@ static void use_cipher(bool is_used)
     ph_db_set_cipher(store.db, is_used ? store.cipher : NULL);
 }
 
-static void write_row(enum ph_stmt stmt, const struct ph_value *params, unsigned count)
+static void write_row(ph_stmt_id stmt, const struct ph_value *params, unsigned count)
 {
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
@@ -64,7 +65,7 @@ static void write_row(enum ph_stmt stmt, const struct ph_value *params, unsigned
 }
 
 /* Returns COLUMN of the first row, as a blob or null. */
-static struct ph_value read_cell(enum ph_stmt stmt, unsigned column, const struct ph_value *params,
+static struct ph_value read_cell(ph_stmt_id stmt, unsigned column, const struct ph_value *params,
                                  unsigned count)
 {
     struct ph_rows *rows = NULL;

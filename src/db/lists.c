@@ -2,6 +2,7 @@
 #include "db/lists.h"
 
 #include "db/db-private.h"
+#include "db/statement_ids.h"
 
 static size_t place_of(const struct ph_uuid *mailbox)
 {
@@ -15,7 +16,7 @@ uint64_t ph_db_list_version(const struct ph_db *db, const struct ph_uuid *mailbo
     return all << 32 | atomic_load(&db->lists_written[place_of(mailbox)]);
 }
 
-enum ph_lists_of ph_stmt_lists(enum ph_stmt stmt)
+enum ph_lists_of ph_stmt_lists(ph_stmt_id stmt)
 {
     switch (stmt) {
     case PH_STMT_POP3_METADATA_INSERT:

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "db/db-private.h"
+#include "db/statement_ids.h"
 
 static bool begins(const char *sql, const char *words)
 {
@@ -26,7 +27,7 @@ static void test_every_statement_that_writes_lists_is_known(void **state)
 {
     (void)state;
     unsigned count = 0;
-    for (enum ph_stmt stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
+    for (ph_stmt_id stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
         const struct ph_stmt_info *info = ph_stmt_info(stmt);
         bool is_writer = info->kind == PH_STMT_WRITE && info->sql != NULL && writes_lists(info->sql);
         is_writer = is_writer || stmt == PH_STMT_POP3_METADATA_INSERT_CHECKED; /* it has only CQL */

@@ -20,7 +20,7 @@ static struct ph_value copy_value(struct ph_arena *arena, const struct ph_value 
     return copy;
 }
 
-struct ph_plan_entry *ph_plan_add_values(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_stmt stmt,
+struct ph_plan_entry *ph_plan_add_values(struct ph_plan *plan, enum ph_plan_stage stage, ph_stmt_id stmt,
                                          int required, const struct ph_value *params, unsigned param_count)
 {
     assert(ph_stmt_info(stmt)->kind == PH_STMT_WRITE);

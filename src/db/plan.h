@@ -42,7 +42,7 @@ struct ph_plan;
 
 struct ph_plan_entry {
     struct ph_plan_entry *next;
-    enum ph_stmt stmt;
+    ph_stmt_id stmt;
     enum ph_plan_stage stage;
     int required; /* 0, or the class to fail with if the statement changes no row */
     unsigned param_count;
@@ -87,7 +87,7 @@ struct ph_plan {
 void ph_plan_init(struct ph_plan *plan, struct ph_arena *arena);
 
 /* The entry is for hooks that set its values later. */
-struct ph_plan_entry *ph_plan_add_values(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_stmt stmt,
+struct ph_plan_entry *ph_plan_add_values(struct ph_plan *plan, enum ph_plan_stage stage, ph_stmt_id stmt,
                                          int required, const struct ph_value *params, unsigned param_count);
 /* ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_USER_INSERT, ph_text(name), ph_text(hash)) */
 #define ph_plan_add(plan, stage, stmt, ...)                                                \

@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "db/statement_ids.h"
+
 static const struct ph_stmt_info infos[] = {
 #define X(name, kind, condition, sql) {#name, PH_STMT_##kind, PH_STMT_##condition, sql},
 #include "db/statements.def"
@@ -10,7 +12,7 @@ static const struct ph_stmt_info infos[] = {
     {"", PH_STMT_READ, PH_STMT_PLAIN, ""},
 };
 
-const struct ph_stmt_info *ph_stmt_info(enum ph_stmt stmt)
+const struct ph_stmt_info *ph_stmt_info(ph_stmt_id stmt)
 {
     assert((unsigned)stmt < PH_STMT_COUNT);
     return &infos[stmt];

@@ -16,12 +16,8 @@
 
 #include <stdbool.h>
 
-enum ph_stmt {
-#define X(name, kind, condition, sql) PH_STMT_##name,
-#include "db/statements.def"
-#undef X
-    PH_STMT_COUNT
-};
+/* One of the PH_STMT_ constants of db/statement_ids.h. */
+typedef unsigned ph_stmt_id;
 
 enum ph_stmt_kind { PH_STMT_READ, PH_STMT_WRITE };
 enum ph_stmt_condition { PH_STMT_PLAIN, PH_STMT_IDEMPOTENT, PH_STMT_CONDITIONAL };
@@ -33,6 +29,6 @@ struct ph_stmt_info {
     const char *sql; /* NULL: none */
 };
 
-const struct ph_stmt_info *ph_stmt_info(enum ph_stmt stmt);
+const struct ph_stmt_info *ph_stmt_info(ph_stmt_id stmt);
 
 #endif

@@ -16,6 +16,7 @@
 #include "db/encryption.h"
 #include "db/lock_out.h"
 #include "db/sqlite/sqlite.h"
+#include "db/statement_ids.h"
 
 static int open_sqlite(struct ph_test_store *store, struct ph_error *err)
 {
@@ -178,7 +179,7 @@ struct ph_db_traits ph_test_traits(const struct ph_test_engine *engine)
     return traits;
 }
 
-uint64_t ph_test_count(struct ph_db *db, enum ph_stmt stmt)
+uint64_t ph_test_count(struct ph_db *db, ph_stmt_id stmt)
 {
     struct ph_stmt_stats stats;
     ph_db_stats(db, stmt, &stats);
@@ -193,12 +194,12 @@ struct ph_test_cost ph_test_cost(struct ph_db *db)
         usleep(1000); /* what nobody waits for, as James's counters, is counted when it is answered */
     }
     for (unsigned i = 0; i < PH_STMT_COUNT; i++) {
-        const struct ph_stmt_info *info = ph_stmt_info((enum ph_stmt)i);
+        const struct ph_stmt_info *info = ph_stmt_info((ph_stmt_id)i);
         struct ph_stmt_stats stats;
         if (ph_bytes_starts(ph_bytes_str(info->name), PH_BYTES("CHANGE_LOG_"))) {
             continue; /* some depend on timing; tests/cassandra/test_change_log.py bounds the others */
         }
-        ph_db_stats(db, (enum ph_stmt)i, &stats);
+        ph_db_stats(db, (ph_stmt_id)i, &stats);
         *(info->kind == PH_STMT_READ ? &cost.reads : &cost.writes) += stats.count;
         cost.conditional += stats.conditional;
     }

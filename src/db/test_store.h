@@ -62,7 +62,7 @@ struct ph_db_traits ph_test_traits(const struct ph_test_engine *engine);
 
 void ph_test_remove_tree(const char *directory);
 /* How often STMT ran. */
-uint64_t ph_test_count(struct ph_db *db, enum ph_stmt stmt);
+uint64_t ph_test_count(struct ph_db *db, ph_stmt_id stmt);
 /* Of all statements, of one kind; and how many of those were conditional. */
 struct ph_test_cost {
     uint64_t reads;

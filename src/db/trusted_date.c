@@ -14,6 +14,7 @@
 #include "base/periodic.h"
 #include "base/rfc3339.h"
 #include "db/db-private.h"
+#include "db/statement_ids.h"
 
 #define MINUTE_MS INT64_C(60000)
 #define HOUR_MS (60 * MINUTE_MS)

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 
 #define HOUR INT64_C(3600000)

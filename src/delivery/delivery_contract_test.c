@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "delivery/test_delivery.h"
 #include "mailbox/message/summary.h"
 #include "mailbox/view/view.h"
@@ -224,7 +225,7 @@ static void a_body_is_stored_once_for_all(void **state)
     assert_int_equal(ph_test_deliver_to(f, TO(ALICE, BOB, CAROL), message), PH_OK);
     struct ph_test_cost before = cost(f);
     bool is_local = ph_db_traits(f->mail.store.db)->is_local;
-    enum ph_stmt insert = is_local ? PH_STMT_BLOB_INSERT : PH_STMT_CONTENT_INSERT;
+    ph_stmt_id insert = is_local ? PH_STMT_BLOB_INSERT : PH_STMT_CONTENT_INSERT;
     uint64_t blobs = ph_test_count(f->mail.store.db, insert);
     assert_int_equal(ph_test_deliver_to(f, TO(ALICE, BOB, CAROL), message), PH_OK);
     struct ph_test_cost after = cost(f);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/wait.h"
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 #include "mailauth/keys.h"
 #include "store/account/dkim_key.h"

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/test_nodes.h"
 #include "mailbox/tree/catalog.h"
@@ -568,8 +569,8 @@ static void a_delivery_is_four_inserts_and_one_number(void **state)
     struct ph_test_mail *mail = *state;
     assert_int_equal(ph_test_mail_deliver(mail, ALICE, "INBOX", HEADER, BODY, NULL), PH_OK);
     assert_int_equal(ph_test_mail_deliver(mail, ALICE, "INBOX", HEADER, BODY, NULL), PH_OK);
-    static const enum ph_stmt inserts[] = {PH_STMT_BLOB_INSERT, PH_STMT_IMAP_UID_INSERT,
-                                           PH_STMT_MESSAGE_ID_INSERT, PH_STMT_POP3_METADATA_INSERT};
+    static const ph_stmt_id inserts[] = {PH_STMT_BLOB_INSERT, PH_STMT_IMAP_UID_INSERT,
+                                         PH_STMT_MESSAGE_ID_INSERT, PH_STMT_POP3_METADATA_INSERT};
     enum { INSERTS = sizeof inserts / sizeof inserts[0] };
     struct ph_test_cost before = ph_test_cost(mail->store.db);
     uint64_t counts[INSERTS];

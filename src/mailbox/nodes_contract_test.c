@@ -14,6 +14,7 @@
 
 #include "auth/auth.h"
 #include "auth/password/user_password.h"
+#include "db/statement_ids.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/mailbox-private.h"
@@ -443,7 +444,7 @@ static void who_reads_one_after_the_next_has_eight_in_two_rounds(void **state)
 static uint64_t rounds_without_renewals(struct ph_db *db)
 {
     uint64_t rounds = 0;
-    for (enum ph_stmt stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
+    for (ph_stmt_id stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
         struct ph_stmt_stats stats;
         ph_db_stats(db, stmt, &stats);
         rounds += stmt == PH_STMT_MAILDROP_NODE_PUT ? 0 : stats.rounds;

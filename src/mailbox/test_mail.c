@@ -14,6 +14,7 @@
 #include "blob/cassandra/store.h"
 #include "blob/s3/store.h"
 #include "blob/segment/store.h"
+#include "db/statement_ids.h"
 
 const struct ph_access ph_test_mail_administrator = {.is_administrator = true};
 

@@ -2,6 +2,7 @@
 #include "migrate/import_existing.h"
 
 #include "db/ahead.h"
+#include "db/statement_ids.h"
 #include "store/message/id.h"
 #include "store/message/state.h"
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
+#include "base/metric_ids.h"
 #include "net/net-private.h"
 
 /* Those of <netinet/tcp.h>, which cannot be included beside <linux/tcp.h>. */

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/metric_ids.h"
 #include "net/compress.h"
 #include "net/front/link.h"
 #include "net/net-private.h"

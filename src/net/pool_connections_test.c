@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "base/metric_ids.h"
 #include "base/test_qemu.h"
 #include "net/guest.h"
 #include "net/net-private.h"

@@ -11,6 +11,7 @@
 #include <openssl/ssl.h>
 
 #include "base/mem.h"
+#include "base/metric_ids.h"
 #include "net/compress.h"
 #include "net/front/link.h"
 #include "net/net-private.h"

@@ -7,6 +7,7 @@
  */
 #include "base/mem.h"
 #include "base/problems.h"
+#include "db/statement_ids.h"
 #include "queue/queue-private.h"
 
 enum { LOAD_PAGE_ROWS = 1024, QUEUED_MAIL_VERSION = 6 };

@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "base/metric_ids.h"
 #include "base/utf8.h"
 #include "delivery/outgoing/sending.h"
 #include "smtp/local.h"

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "db/optional.h"
+#include "db/statement_ids.h"
 #include "db/trusted_date.h"
 
 enum {

@@ -10,6 +10,7 @@
 
 #include "db/encryption.h"
 #include "db/sqlite/sqlite.h"
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 
 void ph_store_fixture_open(struct ph_store_fixture *fixture)
@@ -49,7 +50,7 @@ uint64_t ph_store_fixture_statements(struct ph_store_fixture *fixture)
     uint64_t count = 0;
     for (unsigned stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
         struct ph_stmt_stats stats;
-        ph_db_stats(fixture->db, (enum ph_stmt)stmt, &stats);
+        ph_db_stats(fixture->db, (ph_stmt_id)stmt, &stats);
         count += stats.count;
     }
     return count;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/task_progress.h"
 
+#include "db/statement_ids.h"
+
 int ph_store_task_progress_get(struct ph_db *db, struct ph_bytes name, struct ph_arena *arena,
                                struct ph_task_progress *out_progress, struct ph_error *err)
 {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/task_row.h"
 
+#include "db/statement_ids.h"
+
 static const char *const states[] = {
 #define STATE(name, text) text,
     PH_TASK_STATES(STATE)

@@ -14,6 +14,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/view/view.h"
 #include "mime/summary.h"

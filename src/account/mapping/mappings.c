@@ -22,6 +22,7 @@
 #include "account/mapping/planned.h"
 #include "account/user_name.h"
 #include "base/text/spelling.h"
+#include "db/statement_ids.h"
 #include "store/account/account_index.h"
 #include "store/account/mapping.h"
 

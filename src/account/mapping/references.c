@@ -4,6 +4,7 @@
 #include "account/accounts-private.h"
 #include "account/address.h"
 #include "account/listing.h"
+#include "db/statement_ids.h"
 
 struct search {
     struct ph_accounts *accounts;

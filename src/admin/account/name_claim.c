@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "base/periodic.h"
+#include "db/statement_ids.h"
 #include "net/pool.h"
 #include "store/cluster/maildrop_node.h"
 

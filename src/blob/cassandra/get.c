@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "blob/cassandra/layout.h"
 #include "blob/format/chunk.h"
+#include "db/statement_ids.h"
 
 enum { CHUNK_BYTES_MAX = 16 << 20, AT_ONCE_MAX = 16 };
 
@@ -101,7 +102,7 @@ static int take(struct ph_rows *rows, size_t read, void *ctx, struct ph_error *e
     return result;
 }
 
-static int ask_once(struct asking *asking, unsigned count, enum ph_stmt stmt, struct ph_error *err)
+static int ask_once(struct asking *asking, unsigned count, ph_stmt_id stmt, struct ph_error *err)
 {
     char names[AT_ONCE_MAX][PH_BLOB_ID_TEXT_MAX + 1];
     struct ph_value params[AT_ONCE_MAX][2];

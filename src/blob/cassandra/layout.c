@@ -5,6 +5,7 @@
 #include "blob/cassandra/layout.h"
 
 #include "blob/format/chunk.h"
+#include "db/statement_ids.h"
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): the signature is the layout's. */
 static struct ph_value key(const struct ph_blob_id *id, char space[PH_BLOB_ID_TEXT_MAX + 1])

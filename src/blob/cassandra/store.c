@@ -12,6 +12,7 @@
 #include "blob/cassandra/layout.h"
 #include "blob/sharing.h"
 #include "db/encryption.h"
+#include "db/statement_ids.h"
 
 /* A time that is behind the making of ID, for a removal, also where this clock is behind the one that made it. */
 static int64_t behind(const struct ph_cassandra_store *store, const struct ph_blob_id *id)
@@ -53,7 +54,7 @@ static void remove_blobs(struct ph_blob_store *base, struct ph_plan *plan, const
     }
 }
 
-static int delete_blob(struct ph_cassandra_store *store, enum ph_stmt stmt, const struct ph_blob_id *id,
+static int delete_blob(struct ph_cassandra_store *store, ph_stmt_id stmt, const struct ph_blob_id *id,
                        struct ph_error *err)
 {
     struct ph_arena arena;
@@ -72,7 +73,7 @@ static int clear(void *ctx, const struct ph_leftover *leftover, struct ph_error 
 {
     struct ph_cassandra_store *store = ctx;
     int result = PH_OK;
-    enum ph_stmt stmt = leftover->is_discarded ? PH_STMT_CONTENT_TAKE_BACK : PH_STMT_CONTENT_DELETE;
+    ph_stmt_id stmt = leftover->is_discarded ? PH_STMT_CONTENT_TAKE_BACK : PH_STMT_CONTENT_DELETE;
     for (unsigned i = 0; i < leftover->count && result == PH_OK; i++) {
         const struct ph_blob_id *id = &leftover->blobs[i];
         bool is_free = leftover->is_discarded;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "blob/james/probe.h"
 
+#include "db/statement_ids.h"
+
 /* James encrypts with Tink's streaming AES-GCM. The stream starts with a header, whose first byte is the header's length,
  * and each segment ends with a tag. */
 enum { AES_HEADER_BYTES = 40, AES_TAG_BYTES = 16 };

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "blob/james/sharing-private.h"
 #include "db/james_tables.h"
+#include "db/statement_ids.h"
 
 struct attachment {
     struct ph_uuid key;
@@ -97,7 +98,7 @@ static int take_attachment(struct ph_rows *rows, size_t index, void *ctx, struct
     return result < 0 ? result : PH_OK;
 }
 
-static int read_each(struct removal *removal, enum ph_stmt stmt, size_t count, struct ph_error *err)
+static int read_each(struct removal *removal, ph_stmt_id stmt, size_t count, struct ph_error *err)
 {
     if (count == 0) {
         return PH_OK;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "blob/james/probe.h"
 #include "blob/james/sharing-private.h"
+#include "db/statement_ids.h"
 
 enum { SAMPLE_ROWS = 1200, SAMPLE_INTERVAL_MS = 600 * 1000, PROBED_MAX = 8 };
 

@@ -4,6 +4,7 @@
  * uncompressed chunks. James's chunk size is configurable, so a reader takes it from the first chunk.
  */
 #include "blob/cassandra/layout.h"
+#include "db/statement_ids.h"
 
 static struct ph_value key(const struct ph_blob_id *id, char space[PH_BLOB_ID_TEXT_MAX + 1])
 {

@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "blob/s3/store-private.h"
+#include "db/statement_ids.h"
 
 enum { OWNER_MAX = 128, MESSAGES_MAX = 16 };
 

@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "blob/format/record.h"
+#include "db/statement_ids.h"
 
 /* So a sync brings 64 KiB of zeros to disk at most, on average. */
 enum { ZEROS_BYTES = 1 << 20, ZEROS_SYNCS = 16 };

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "blob/format/record.h"
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 
 enum { SEGMENT_BYTES = 4096, LARGE_SEGMENT_BYTES = 5 << 20, LENGTH = 1008 };

@@ -16,6 +16,7 @@
 
 #include "blob/format/record.h"
 #include "blob/segment/store-private.h"
+#include "db/statement_ids.h"
 
 /* ---- One segment ---- */
 

@@ -35,6 +35,7 @@
 #include "base/problems.h"
 #include "blob/segment/damage.h"
 #include "blob/segment/store-private.h"
+#include "db/statement_ids.h"
 
 enum { WINDOW_BYTES = 1 << 18, MOVES_MAX = 512, MOVED_BYTES_MAX = 8 << 20 };
 enum { RECLAIM_PERCENT = 99 };

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "blob/format/record.h"
 #include "blob/segment/fixture.h"
+#include "db/statement_ids.h"
 
 enum { SEGMENT_BYTES = 200000, PAGE = 4096 };
 
@@ -44,7 +45,7 @@ static void deliver(struct ph_test_segments *s, uint64_t seed, size_t header_len
     }
 }
 
-static void apply(struct ph_test_segments *s, enum ph_stmt stmt, int64_t one, int64_t two, int64_t three)
+static void apply(struct ph_test_segments *s, ph_stmt_id stmt, int64_t one, int64_t two, int64_t three)
 {
     struct ph_error err = {0};
     int result = stmt == PH_STMT_SEGMENT_MARK

@@ -7,6 +7,7 @@
 
 #include "base/plural.h"
 #include "blob/segment/store-private.h"
+#include "db/statement_ids.h"
 
 /* How many listed blobs the job reads again in each interval. */
 enum { VERIFIED_MAX = 16 };

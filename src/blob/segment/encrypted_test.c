@@ -12,6 +12,7 @@
 #include "base/spool_encryption.h"
 #include "blob/format/record.h"
 #include "blob/segment/fixture.h"
+#include "db/statement_ids.h"
 
 /* Content of an odd seed does not compress, so all its frames have one length. */
 enum {

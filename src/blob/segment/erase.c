@@ -10,6 +10,7 @@
 
 #include "blob/format/record.h"
 #include "blob/segment/store-private.h"
+#include "db/statement_ids.h"
 
 enum { SEAL_TRIES_WITHOUT_PAUSE = 2 };
 

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "db/encryption.h"
+#include "db/statement_ids.h"
 
 /* ---- Faults ---- */
 

@@ -29,6 +29,7 @@
 #include "blob/segment/damage.h"
 #include "blob/segment/rollback.h"
 #include "blob/segment/store-private.h"
+#include "db/statement_ids.h"
 
 /* A segment that deliveries appended to when the last run ended. */
 struct tail {

@@ -10,6 +10,7 @@
 #include "blob/format/pack.h"
 #include "blob/segment/damage.h"
 #include "blob/segment/store-private.h"
+#include "db/statement_ids.h"
 
 enum { SEAL_PAUSE_MS = 10, SEAL_PAUSES_MAX = 1000 };
 

@@ -13,6 +13,7 @@
 #include "blob/segment/store-private.h"
 #include "blob/segment/unnamed.h"
 #include "db/restored.h"
+#include "db/statement_ids.h"
 
 /* An import assigns a message its id up to this long after it wrote the record. */
 enum { ID_DELAY_US = 1000000 };

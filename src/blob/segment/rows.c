@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "db/statement_ids.h"
+
 /* ---- Segments ---- */
 
 static bool is_u32(int64_t value)
@@ -138,7 +140,7 @@ int ph_blob_places_get(struct ph_db *db, const struct ph_uuid *const *ids, unsig
     if (count == 1) {
         return ph_blob_place_get(db, ids[0], out_places, err);
     }
-    const enum ph_stmt stmt = count == 2 ? PH_STMT_BLOB_GET_TWO : PH_STMT_BLOB_GET_MANY;
+    const ph_stmt_id stmt = count == 2 ? PH_STMT_BLOB_GET_TWO : PH_STMT_BLOB_GET_MANY;
     const unsigned param_count = count == 2 ? 2 : PH_BLOB_PLACES_MAX;
     struct ph_value params[PH_BLOB_PLACES_MAX];
     for (unsigned i = 0; i < param_count; i++) {
@@ -194,7 +196,7 @@ void ph_blob_row_add_reference(struct ph_plan *plan, const struct ph_blob_id *id
 
 /* ---- Writing ---- */
 
-int ph_segment_apply(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
+int ph_segment_apply(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
                      struct ph_error *err)
 {
     struct ph_arena arena;

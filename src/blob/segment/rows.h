@@ -63,7 +63,7 @@ void ph_blob_row_add(struct ph_plan *plan, const struct ph_uuid *id, const struc
 void ph_blob_row_add_reference(struct ph_plan *plan, const struct ph_blob_id *id);
 
 /* Applies one statement on its own. PARAMS as the statement's. */
-int ph_segment_apply(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
+int ph_segment_apply(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
                      struct ph_error *err) PH_MUST_USE;
 #define ph_segment_apply_one(db, err, stmt, ...)                                                           \
     ph_segment_apply((db), (stmt), (const struct ph_value[]){__VA_ARGS__},                                 \

@@ -10,6 +10,7 @@
 
 #include "blob/segment/scan.h"
 #include "blob/segment/store-private.h"
+#include "db/statement_ids.h"
 
 struct salvage {
     struct ph_segment_store *store;

@@ -32,6 +32,7 @@
 #include "blob/segment/store-private.h"
 #include "db/encryption.h"
 #include "db/sqlite_version.h"
+#include "db/statement_ids.h"
 
 enum {
     DEFAULT_COMPACT_PERCENT = 50,

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "blob/format/record.h"
 #include "blob/segment/fixture.h"
+#include "db/statement_ids.h"
 
 enum { SEGMENT_BYTES = 1 << 20 };
 

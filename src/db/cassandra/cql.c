@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "db/account_index.h"
+#include "db/statement_ids.h"
 
 enum {
     LWT = PH_CASSANDRA_LWT_OWN | PH_CASSANDRA_LWT_JAMES,

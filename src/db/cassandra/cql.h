@@ -89,7 +89,7 @@ enum ph_cql_id {
 
 struct ph_cql_info {
     const char *name;
-    enum ph_stmt stmt;
+    ph_stmt_id stmt;
     unsigned where; /* of enum ph_cassandra_variant */
     enum ph_cql_role role;
     enum ph_cql_level level;

@@ -15,6 +15,7 @@
 #include "db/cassandra/derived.h"
 #include "db/cassandra/presence.h"
 #include "db/db-private.h"
+#include "db/statement_ids.h"
 
 /* ---- prepared.c: the statements of the keyspace's variant ---- */
 
@@ -57,10 +58,10 @@ void ph_cassandra_prepared_init(struct ph_cassandra_prepared *prepared, const st
 void ph_cassandra_prepared_fini(struct ph_cassandra_prepared *prepared);
 int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, struct ph_error *err) PH_MUST_USE;
 /* Sees to it that all texts of STMT are prepared; blocks the first time. PH_EINVALID: it has none here. */
-int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, enum ph_stmt stmt,
+int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, ph_stmt_id stmt,
                          struct ph_error *err) PH_MUST_USE;
 /* Whether that is done. */
-bool ph_cassandra_is_prepared(const struct ph_cassandra_prepared *prepared, enum ph_stmt stmt);
+bool ph_cassandra_is_prepared(const struct ph_cassandra_prepared *prepared, ph_stmt_id stmt);
 /* Replaces *STATEMENT, a read at LOCAL_QUORUM, with the same at EACH_QUORUM. Leaves any other alone. Blocks at the first use. */
 int ph_cassandra_widen(struct ph_cassandra_prepared *prepared, enum ph_cql_id id,
                        const struct ph_cassandra_statement **statement, struct ph_error *err) PH_MUST_USE;
@@ -146,8 +147,8 @@ bool ph_cassandra_row_counts(const struct ph_cassandra_statement *statement,
 
 /* ---- rows.c: reading ---- */
 
-int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
-                       unsigned param_count, struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
+int ph_cassandra_query(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
+                       struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
 bool ph_cassandra_reads_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx),
                             void *ctx);
 int ph_cassandra_reads_take(struct ph_db_asking *asking,

@@ -50,7 +50,7 @@ static void remote_stats(struct ph_db *db, struct ph_db_remote_stats *out_stats)
     };
 }
 
-static void make_ready(struct ph_db *db, enum ph_stmt stmt)
+static void make_ready(struct ph_db *db, ph_stmt_id stmt)
 {
     struct ph_error ignored = {0};
     (void)!ph_cassandra_prepare(&((struct ph_cassandra *)db)->prepared, stmt, &ignored);

@@ -11,6 +11,7 @@
 #include "db/cassandra/james_tables.h"
 #include "db/cassandra/schema.h"
 #include "db/optional.h"
+#include "db/statement_ids.h"
 #include "net/pool.h"
 
 void ph_cassandra_prepared_init(struct ph_cassandra_prepared *prepared, const struct ph_db *db,
@@ -184,7 +185,7 @@ static bool is_there(const struct ph_cassandra_prepared *prepared, enum ph_cql_i
     return ph_cassandra_statement(prepared, id) != NULL || is_left_out(prepared, id);
 }
 
-bool ph_cassandra_is_prepared(const struct ph_cassandra_prepared *prepared, enum ph_stmt stmt)
+bool ph_cassandra_is_prepared(const struct ph_cassandra_prepared *prepared, ph_stmt_id stmt)
 {
     const struct ph_cassandra_texts *texts = &prepared->texts[stmt];
     for (unsigned i = 0; i < texts->count; i++) {
@@ -195,7 +196,7 @@ bool ph_cassandra_is_prepared(const struct ph_cassandra_prepared *prepared, enum
     return true;
 }
 
-int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, enum ph_stmt stmt, struct ph_error *err)
+int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, ph_stmt_id stmt, struct ph_error *err)
 {
     const struct ph_cassandra_texts *texts = &prepared->texts[stmt];
     if (texts->count == 0) {
@@ -258,7 +259,7 @@ int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, struct ph_e
         const struct ph_cassandra_texts *texts = &prepared->texts[stmt];
         if (texts->count > 0 && (!db->lacks_sending_tables || !is_for_sending(texts)) &&
             !lacks_optional_table(prepared, texts) && !lacks_james_table(texts, db->james_tables)) {
-            result = ph_cassandra_prepare(prepared, (enum ph_stmt)stmt, err);
+            result = ph_cassandra_prepare(prepared, (ph_stmt_id)stmt, err);
         }
     }
     return result;

@@ -12,6 +12,7 @@
 #include "base/jobs.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "db/statement_ids.h"
 #include "net/pool.h"
 
 enum {

@@ -339,7 +339,7 @@ static void on_answer(void *ctx, struct ph_cql_result *answer)
     const uint64_t took_us = now_us - request->started_us;
     const bool is_shortened = status == PH_CQL_INVALID && shorten_ttls(request);
     for (const struct ph_cassandra_request *one = request; one != NULL; one = one->also) {
-        enum ph_stmt stmt = one->statement->info->stmt;
+        ph_stmt_id stmt = one->statement->info->stmt;
         ph_db_count(&engine->db, stmt, &one->span, took_us, result != PH_OK && !is_shortened);
         if (one->statement->is_conditional) {
             ph_db_count_conditional(&engine->db, stmt);

@@ -355,8 +355,8 @@ static int await_first(struct ph_cassandra_rows *rows, struct ph_error *err)
     return result;
 }
 
-int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
-                       unsigned param_count, struct ph_rows **out_rows, struct ph_error *err)
+int ph_cassandra_query(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
+                       struct ph_rows **out_rows, struct ph_error *err)
 {
     const struct ph_db_read read = {stmt, param_count, params};
     struct ph_cassandra_rows *rows;

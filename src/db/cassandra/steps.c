@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "db/cassandra/run.h"
+#include "db/statement_ids.h"
 
 #define ROLE(name) (1U << PH_CQL_ROLE_##name)
 
@@ -142,7 +143,7 @@ static void add_truth_of_content(struct ph_cassandra_run *run)
     bool has_key = false;
     for (unsigned i = 0; i < run->job_count; i++) {
         /* These are in this stage only to precede the others. */
-        const enum ph_stmt stmt = run->jobs[i].entry->stmt;
+        const ph_stmt_id stmt = run->jobs[i].entry->stmt;
         if (stmt != PH_STMT_UID_VALIDITY_RAISE && stmt != PH_STMT_CHANGE_LOG_PUT &&
             stmt != PH_STMT_ANNOTATION_PUT) {
             contents++;

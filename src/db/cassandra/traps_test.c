@@ -14,6 +14,7 @@
 
 #include "db/cassandra/removals.h"
 #include "db/cassandra/test_keyspace.h"
+#include "db/statement_ids.h"
 
 enum { BURST = 60 };
 
@@ -63,7 +64,7 @@ static void run(const char *text)
     ph_cql_result_free(result);
 }
 
-static size_t count_rows(enum ph_stmt stmt, const struct ph_value *params, unsigned param_count)
+static size_t count_rows(ph_stmt_id stmt, const struct ph_value *params, unsigned param_count)
 {
     struct ph_rows *rows;
     size_t count = 0;
@@ -543,7 +544,7 @@ static void a_removal_that_fails_holds_up_no_other(void **state)
     assert_int_equal(count_content(), 0);
 }
 
-static int read_to_the_end(enum ph_stmt stmt, const struct ph_uuid *mailbox)
+static int read_to_the_end(ph_stmt_id stmt, const struct ph_uuid *mailbox)
 {
     struct ph_rows *rows;
     int result = ph_db_query(db, &rows, &err, stmt, ph_uuid_value(mailbox), ph_i64(1), ph_i64(3));

@@ -74,7 +74,7 @@ static int run(struct whole *whole, const struct ph_plan *plan, struct ph_error 
     struct ph_db *db = &whole->engine->db;
     const struct ph_cql_settings settings = {
         .consistency = PH_CQL_EACH_QUORUM, .serial_consistency = PH_CQL_SERIAL, .is_idempotent = true};
-    enum ph_stmt stmt = plan->first->stmt;
+    ph_stmt_id stmt = plan->first->stmt;
     uint64_t begun_us = ph_mono_us(db->clock);
     ph_db_count_round(db, stmt);
     ph_pool_blocking_begin();

@@ -11,6 +11,7 @@
 #include "db/sqlite/engine.h"
 #include "db/sqlite/guard_vfs.h"
 #include "db/sqlite/log_file.h"
+#include "db/statement_ids.h"
 
 /* ---- Errors ---- */
 
@@ -140,7 +141,7 @@ void ph_sqlite_disconnect(struct ph_sqlite_connection *connection)
 
 /* ---- Statements ---- */
 
-static int prepare(struct ph_sqlite_connection *connection, enum ph_stmt stmt, struct ph_error *err)
+static int prepare(struct ph_sqlite_connection *connection, ph_stmt_id stmt, struct ph_error *err)
 {
     const struct ph_stmt_info *info = ph_stmt_info(stmt);
     if (info->sql == NULL) {
@@ -180,7 +181,7 @@ static int bind_one(struct ph_sqlite_connection *connection, sqlite3_stmt *prepa
     return SQLITE_MISUSE;
 }
 
-int ph_sqlite_bind(struct ph_sqlite_connection *connection, enum ph_stmt stmt, const struct ph_value *params,
+int ph_sqlite_bind(struct ph_sqlite_connection *connection, ph_stmt_id stmt, const struct ph_value *params,
                    unsigned param_count, bool copy_text, sqlite3_stmt **out_stmt, struct ph_error *err)
 {
     if (connection->stmts[stmt] == NULL) {

@@ -12,6 +12,7 @@
 #include "db/db-private.h"
 #include "db/reserve.h"
 #include "db/sqlite/sqlite.h"
+#include "db/statement_ids.h"
 
 /* ---- connection.c: a connection with its prepared statements ---- */
 
@@ -37,7 +38,7 @@ int ph_sqlite_connect(struct ph_sqlite_connection *connection, const char *path,
 void ph_sqlite_disconnect(struct ph_sqlite_connection *connection);
 
 /* Makes *OUT_STMT ready to step. COPY_TEXT: text and blobs may go away before it is stepped. */
-int ph_sqlite_bind(struct ph_sqlite_connection *connection, enum ph_stmt stmt, const struct ph_value *params,
+int ph_sqlite_bind(struct ph_sqlite_connection *connection, ph_stmt_id stmt, const struct ph_value *params,
                    unsigned param_count, bool copy_text, sqlite3_stmt **out_stmt,
                    struct ph_error *err) PH_MUST_USE;
 
@@ -99,7 +100,7 @@ int ph_sqlite_reader_take(struct ph_db *db, struct ph_sqlite_connection **out_co
                           struct ph_error *err) PH_MUST_USE;
 void ph_sqlite_reader_give_back(struct ph_sqlite_connection *connection);
 
-int ph_sqlite_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
+int ph_sqlite_query(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
                     struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
 bool ph_sqlite_begin_reads(struct ph_db *db);
 void ph_sqlite_end_reads(void);

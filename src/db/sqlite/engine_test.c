@@ -17,6 +17,7 @@
 #include <cmocka.h>
 
 #include "db/sqlite/engine.h"
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 
 struct fixture {
@@ -95,13 +96,13 @@ static void every_statement_fits_the_schema(void **state)
     struct fixture *f = *state;
     sqlite3 *handle = ((struct ph_sqlite *)f->store.db)->writer.connection.handle;
     for (unsigned i = 0; i < PH_STMT_COUNT; i++) {
-        const struct ph_stmt_info *info = ph_stmt_info((enum ph_stmt)i);
+        const struct ph_stmt_info *info = ph_stmt_info((ph_stmt_id)i);
         sqlite3_stmt *stmt = NULL;
         if (info->sql == NULL) {
             struct ph_rows *rows = NULL;
             struct ph_error err = {0};
-            assert_true(info->kind == PH_STMT_WRITE || ph_db_query_values(f->store.db, (enum ph_stmt)i, NULL,
-                                                                          0, &rows, &err) == PH_EINVALID);
+            assert_true(info->kind == PH_STMT_WRITE ||
+                        ph_db_query_values(f->store.db, (ph_stmt_id)i, NULL, 0, &rows, &err) == PH_EINVALID);
             continue;
         }
         if (info->sql[0] == '\0') {

@@ -4,6 +4,7 @@
 
 #include "db/sqlite/log_file.h"
 #include "db/sqlite/wipe.h"
+#include "db/statement_ids.h"
 
 enum { WRITER_FRAMES_MAX = 1024 }; /* that a step is left to checkpoint while it blocks writes */
 

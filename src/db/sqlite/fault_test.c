@@ -17,6 +17,7 @@
 
 #include "db/sqlite/engine.h"
 #include "db/sqlite/fault_vfs.h"
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 
 enum { PLANS = 12, ROWS_A_PLAN = 3, MOST_FAULTS = 3000 };

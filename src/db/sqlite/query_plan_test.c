@@ -15,6 +15,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "db/sqlite/engine.h"
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 #include "db/text_index.h"
 
@@ -186,7 +187,7 @@ static void named_statements_use_keys(void **state)
 {
     unsigned violations = 0;
     unsigned count = 0;
-    for (enum ph_stmt stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
+    for (ph_stmt_id stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
         const struct ph_stmt_info *info = ph_stmt_info(stmt);
         if (info->sql != NULL && info->sql[0] != '\0') {
             violations += count_violation(((struct fixture *)*state)->db, info->name, info->sql);
@@ -275,7 +276,7 @@ static bool needs_journal(sqlite3 *db, const char *sql)
 
 static void common_writes_need_no_statement_journal(void **state)
 {
-    static const enum ph_stmt common[] = {
+    static const ph_stmt_id common[] = {
         PH_STMT_MESSAGE_ID_INSERT, PH_STMT_MESSAGE_ID_INSERT_KEPT,   PH_STMT_IMAP_UID_SET_FLAGS,
         PH_STMT_MESSAGE_ID_DELETE, PH_STMT_MESSAGE_ID_DELETE_MARKED, PH_STMT_MESSAGE_ID_DELETE_OF,
         PH_STMT_IMAP_UID_DELETE,   PH_STMT_QUEUE_CONTENT_DELETE,     PH_STMT_EXPUNGED_INSERT,

@@ -122,7 +122,7 @@ void ph_sqlite_end_reads(void)
     give_back(rows);
 }
 
-int ph_sqlite_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
+int ph_sqlite_query(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned param_count,
                     struct ph_rows **out_rows, struct ph_error *err)
 {
     struct ph_sqlite *engine = (struct ph_sqlite *)db;

@@ -30,6 +30,7 @@
 #include "base/thread.h"
 #include "db/encrypted_values.h"
 #include "db/sqlite/engine.h"
+#include "db/statement_ids.h"
 
 enum { GATHER_MAX_US = 5000 };
 enum { PAGES_TO_REMOVE = 64 }; /* beyond a full database */

@@ -5,6 +5,7 @@
  */
 #include "jmap/account/submission.h"
 
+#include "base/metric_ids.h"
 #include "base/utf8.h"
 #include "delivery/intake/auth_results.h"
 #include "delivery/outgoing/sending.h"

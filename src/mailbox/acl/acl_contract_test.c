@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/test_mail.h"

@@ -6,6 +6,7 @@
  * reader must not see an entry before its change, so the entry is marked as done when the plan has ended.
  */
 #include "db/optional.h"
+#include "db/statement_ids.h"
 #include "mailbox/changes/log-private.h"
 
 /* So few messages fit into one batch with the entry (db/cassandra/together.c). */

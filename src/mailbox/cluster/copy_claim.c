@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "store/cluster/maildrop_node.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/message/state.h"

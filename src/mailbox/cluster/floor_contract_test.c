@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/test_nodes.h"
 #include "store/cluster/pop3_floor.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "mailbox/email/email_index.h"
 #include "mailbox/listener.h"
 #include "mailbox/maildrop/unique_uidl.h"
@@ -78,7 +79,7 @@ static int find_truth(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
     return result;
 }
 
-static int has_row(struct ph_db *db, enum ph_stmt stmt, struct ph_value one, struct ph_value other,
+static int has_row(struct ph_db *db, ph_stmt_id stmt, struct ph_value one, struct ph_value other,
                    struct ph_error *err)
 {
     struct ph_rows *rows;

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/counts/snapshot.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/test_nodes.h"
@@ -157,7 +158,7 @@ static void counts_follow_every_kind_of_change(void **state)
 /* Counts the statements whose number of rows depends on the size of a mailbox. */
 static uint64_t count_scans(struct ph_db *db)
 {
-    static const enum ph_stmt scans[] = {
+    static const ph_stmt_id scans[] = {
         PH_STMT_USAGE_OF_MAILBOX,         PH_STMT_USAGE_ABOVE,        PH_STMT_MESSAGE_ID_VIEW,
         PH_STMT_ALLOTMENT_LIST,           PH_STMT_MAILBOX_INDEX_LIST, PH_STMT_POP3_METADATA_LIST,
         PH_STMT_POP3_METADATA_LIST_ABOVE,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "mailbox/deferred/allot.h"
 #include "mailbox/deferred/backend.h"
 #include "mailbox/mailbox-private.h"

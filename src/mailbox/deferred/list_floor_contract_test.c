@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "mailbox/deferred/list_floor.h"
 #include "mailbox/email/roll.h"
 #include "mailbox/test_nodes.h"

@@ -2,6 +2,7 @@
 /*
  * Copies and moves in one transaction, which fails if a row that it depends on has changed.
  */
+#include "db/statement_ids.h"
 #include "mailbox/local/backend.h"
 #include "mailbox/message/copy-private.h"
 #include "mailbox/name.h"

@@ -2,6 +2,7 @@
 /*
  * Expunges without reading: the view or the writer knows the UIDs, and the plan is a transaction.
  */
+#include "db/statement_ids.h"
 #include "mailbox/listener.h"
 #include "mailbox/local/backend.h"
 #include "mailbox/message/expunge-private.h"

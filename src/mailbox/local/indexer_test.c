@@ -12,6 +12,7 @@
 #include <sqlite3.h>
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/local/backend.h"
 #include "mailbox/test_view.h"
 #include "mailbox/view/views.h"

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "db/test_store.h"
 #include "mailbox/uid_policy.h"
 #include "store/mailbox/counter.h"

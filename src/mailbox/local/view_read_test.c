@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/test_nodes.h"
 #include "mailbox/view/view.h"

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "mailbox/changes/intent.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/mend.h"

@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "db/cluster.h"
+#include "db/statement_ids.h"
 #include "mailbox/cluster/allot_rows.h"
 #include "mailbox/lwt/rekey-private.h"
 #include "net/pool.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/maildrop/by_uid.h"
 #include "store/message/pop3_metadata.h"

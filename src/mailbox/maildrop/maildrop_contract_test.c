@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/test_mail.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/message/pop3_metadata.h"

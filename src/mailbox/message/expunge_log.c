@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "mailbox/email/threads.h"
 #include "mailbox/message/expunge_log-private.h"
 #include "store/mailbox/expunged.h"

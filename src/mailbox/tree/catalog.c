@@ -13,6 +13,7 @@
 #include "account/identity.h"
 #include "base/array.h"
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/hidden.h"
@@ -54,7 +55,7 @@ struct ph_catalog {
 
 /* ---- Reading ---- */
 
-static struct ph_catalog *begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, enum ph_stmt names,
+static struct ph_catalog *begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, ph_stmt_id names,
                                 bool is_for_removal)
 {
     struct ph_catalog *catalog = ph_zalloc(sizeof *catalog);
@@ -72,7 +73,7 @@ static struct ph_catalog *begin(struct ph_mailboxes *mailboxes, struct ph_bytes 
     return catalog;
 }
 
-struct ph_catalog *ph_catalog_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, enum ph_stmt names,
+struct ph_catalog *ph_catalog_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, ph_stmt_id names,
                                     struct ph_db_read out_reads[PH_CATALOG_READS], size_t *out_count)
 {
     struct ph_catalog *catalog = begin(mailboxes, user, names, false);

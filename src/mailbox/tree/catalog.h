@@ -35,7 +35,7 @@ int ph_catalog_list_for_removal(struct ph_mailboxes *mailboxes, struct ph_bytes 
  * ph_catalog_take. ph_catalog_end frees the listing, and returns RESULT unless that is PH_OK. */
 enum { PH_CATALOG_READS = 2 };
 struct ph_catalog;
-struct ph_catalog *ph_catalog_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, enum ph_stmt names,
+struct ph_catalog *ph_catalog_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, ph_stmt_id names,
                                     struct ph_db_read out_reads[PH_CATALOG_READS], size_t *out_count);
 int ph_catalog_take(struct ph_catalog *catalog, struct ph_rows *rows, size_t index,
                     struct ph_error *err) PH_MUST_USE;

@@ -3,6 +3,7 @@
 
 #include "account/records.h"
 #include "base/array.h"
+#include "db/statement_ids.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/mailbox-private.h"

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/user/james_vacation.h"
 
+#include "db/statement_ids.h"
+
 enum { COLUMN_ENABLED, COLUMN_FROM, COLUMN_TO, COLUMN_SUBJECT, COLUMN_TEXT, COLUMN_HTML, COLUMN_WRITTEN };
 enum { COLUMN_USER = COLUMN_SUBJECT, WRITTEN_COLUMNS = 4 };
 

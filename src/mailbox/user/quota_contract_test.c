@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/user/quota.h"

@@ -7,6 +7,7 @@
  * and the others are derived from the name.
  */
 #include "account/records.h"
+#include "db/statement_ids.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/scripts-private.h"
 
@@ -27,7 +28,7 @@ static int is_in_use(struct ph_db *db, bool *out_is_in_use, struct ph_error *err
 }
 
 /* Reads the first column of the only row. PH_ENOTFOUND. */
-static int read_text(struct ph_script_catalog *catalog, enum ph_stmt stmt, const struct ph_value *params,
+static int read_text(struct ph_script_catalog *catalog, ph_stmt_id stmt, const struct ph_value *params,
                      unsigned count, struct ph_bytes *out_text, struct ph_error *err)
 {
     struct ph_rows *rows;
@@ -126,7 +127,7 @@ static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct p
 }
 
 /* Leaves *BYTES unchanged if there is no row. */
-static int read_quota(struct ph_db *db, enum ph_stmt stmt, struct ph_bytes key, uint64_t *bytes,
+static int read_quota(struct ph_db *db, ph_stmt_id stmt, struct ph_bytes key, uint64_t *bytes,
                       struct ph_error *err)
 {
     struct ph_rows *rows;

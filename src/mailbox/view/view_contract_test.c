@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "db/statement_ids.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/test_view.h"
 #include "store/mailbox/acl.h"

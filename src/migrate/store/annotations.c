@@ -8,6 +8,7 @@
 #include "account/record_rows.h"
 #include "account/records.h"
 #include "db/james_tables.h"
+#include "db/statement_ids.h"
 #include "mailbox/user/vacation.h"
 #include "migrate/store/migration-private.h"
 #include "store/account/user.h"

@@ -169,18 +169,18 @@ struct ph_table {
     const char *types;
     unsigned key_count; /* if this is all fields, a changed row is removed and added */
     /* READ replaces SCAN, PUT replaces PUT_STMT, and REMOVE replaces REMOVE_STMT. The digits list the fields that are parameters. */
-    enum ph_stmt scan;
+    ph_stmt_id scan;
     int (*read)(const struct ph_table *table, const struct ph_table_reading *reading);
     /* For one key, READ_KEY replaces READ, and SCAN_KEY replaces SCAN. On SQLite, only annotations have one. */
     enum ph_table_key key;
     bool has_domain_rows; /* `read_key` also takes "@domain" */
-    enum ph_stmt scan_key;
+    ph_stmt_id scan_key;
     int (*read_key)(const struct ph_table_reading *reading);
-    enum ph_stmt put_stmt;
+    ph_stmt_id put_stmt;
     const char *put_fields;
     int (*put)(struct ph_migration *m, const struct ph_uuid *mailbox, const struct ph_value *row,
                struct ph_plan *plan);
-    enum ph_stmt remove_stmt;
+    ph_stmt_id remove_stmt;
     const char *remove_fields;
     void (*remove)(const struct ph_uuid *mailbox, const struct ph_value *row, struct ph_plan *plan);
     bool is_optional;    /* a keyspace may lack it */
@@ -195,11 +195,7 @@ extern const size_t ph_store_table_count;
 extern const struct ph_table ph_mailbox_tables[PH_MAILBOX_TABLE_COUNT];
 /* Returns the entry of ph_store_tables, or NULL. */
 const struct ph_table *ph_store_table_find(struct ph_bytes name);
-
-static inline bool ph_table_is_audit(const struct ph_table *table)
-{
-    return table->scan == PH_STMT_MIGRATE_AUDIT_RECORDS;
-}
+bool ph_table_is_audit(const struct ph_table *table);
 
 /* ---- table_sync.c ---- */
 

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "db/restored.h"
 #include "db/sqlite/engine.h"
+#include "db/statement_ids.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/tree/manage.h"

@@ -10,6 +10,7 @@
 #include <openssl/sha.h>
 
 #include "db/change_journal.h"
+#include "db/statement_ids.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/selection.h"
 

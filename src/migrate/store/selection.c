@@ -11,6 +11,7 @@
 #include "account/domain_tenure.h"
 #include "account/identity.h"
 #include "account/record_rows.h"
+#include "db/statement_ids.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/hidden.h"
 #include "migrate/store/selection-private.h"

@@ -8,6 +8,7 @@
 #include <openssl/sha.h>
 
 #include "db/restored.h"
+#include "db/statement_ids.h"
 #include "mailbox/hidden.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/tree/catalog.h"

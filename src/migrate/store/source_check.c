@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 
 enum { STEP_MS = 5000, VALID_MS = 600000 };
 
@@ -55,7 +56,7 @@ static bool is_checked(const struct ph_migration_store *store)
 }
 
 /* Copies the first cell of the first row. *OUT_TEXT stays NULL without a row. */
-static int read_text(struct ph_db *db, enum ph_stmt stmt, struct ph_value param, struct ph_arena *arena,
+static int read_text(struct ph_db *db, ph_stmt_id stmt, struct ph_value param, struct ph_arena *arena,
                      const char **out_text, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;

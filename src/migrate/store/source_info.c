@@ -6,6 +6,7 @@
 #include <openssl/sha.h>
 
 #include "db/restored.h"
+#include "db/statement_ids.h"
 #include "migrate/store/migration-private.h"
 #include "store/account/secret.h"
 #include "store/task_progress.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "db/statement_ids.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/migration-private.h"
 #include "store/task_progress.h"

@@ -84,7 +84,7 @@ struct syncing {
     uint64_t differences;
 };
 
-static void add_statement(struct ph_plan *plan, enum ph_stmt stmt, const char *fields,
+static void add_statement(struct ph_plan *plan, ph_stmt_id stmt, const char *fields,
                           const struct ph_flat_row *row)
 {
     struct ph_value params[PH_FLAT_ROW_FIELDS_MAX];

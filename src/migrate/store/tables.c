@@ -4,6 +4,7 @@
  */
 #include "account/mapping/groups.h"
 #include "auth/credential/user_tokens.h"
+#include "db/statement_ids.h"
 #include "db/trusted_date.h"
 #include "mailbox/tree/james_names.h"
 #include "migrate/store/migration-private.h"
@@ -377,3 +378,8 @@ const struct ph_table ph_mailbox_tables[PH_MAILBOX_TABLE_COUNT] = {
     {"imports", "ii", 2, .scan = PH_STMT_IMPORT_GET, .put = put_import, .remove = remove_import},
     {"imported", "buii", 4, .scan = PH_STMT_MIGRATE_IMPORTED, .put = put_imported, .remove = remove_imported},
 };
+
+bool ph_table_is_audit(const struct ph_table *table)
+{
+    return table->scan == PH_STMT_MIGRATE_AUDIT_RECORDS;
+}

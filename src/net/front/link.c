@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/metric_ids.h"
 #include "net/proxy.h"
 #include "net/reader.h"
 #include "net/x509_file.h"

@@ -4,6 +4,7 @@
  * process changes the record itself and then reads the claims. A takeover writes its claim and then reads the record, so
  * either it sees the change, or this process sees the takeover and repeats the action with the new owner.
  */
+#include "db/statement_ids.h"
 #include "net/pool.h"
 #include "queue/cassandra/journal-private.h"
 #include "queue/record.h"

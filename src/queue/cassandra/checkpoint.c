@@ -4,6 +4,7 @@
  * ones. Those are deleted only once every datacenter has the new segment: replication is not ordered, so a datacenter could
  * otherwise receive the deletion without the checkpoint. A closed lane is kept for the same reason.
  */
+#include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 
 enum {

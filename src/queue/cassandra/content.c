@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "blob/format/encrypted.h"
 #include "db/encryption.h"
+#include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 
 struct putting {

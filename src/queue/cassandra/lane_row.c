@@ -3,6 +3,7 @@
  * Table outboundLane. All rows are in one partition, so one read returns every heartbeat and claim. No column is ever set
  * to null, which would leave a tombstone.
  */
+#include "db/statement_ids.h"
 #include "queue/cassandra/tables.h"
 
 static void read_name(const struct ph_rows *rows, unsigned column, char out[PH_LANE_NAME_MAX])
@@ -64,7 +65,7 @@ const struct ph_lane *ph_lanes_find(const struct ph_lanes *lanes, const struct p
     return NULL;
 }
 
-int ph_lane_write_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned count,
+int ph_lane_write_values(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned count,
                          struct ph_error *err)
 {
     struct ph_arena arena;

@@ -5,6 +5,7 @@
  * of the heartbeat, so it has expired before another server's watch can have run out. Each side uses only its own clock.
  */
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 
 /* A server waits only this many ticks for a lane of its own previous run. */

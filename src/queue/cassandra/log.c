@@ -3,6 +3,7 @@
  * Table outboundLog. A row lists the message in its key, and those packed in `ids`. `done` says that the message in the key
  * is finished, and wins over every row that lists it. Rows are never deleted singly, only with their segment.
  */
+#include "db/statement_ids.h"
 #include "queue/cassandra/tables.h"
 
 enum { PACKED_IDS = 1024, PACKS_PER_PLAN = 16 };
@@ -19,7 +20,7 @@ struct ph_uuid ph_lane_segment(const struct ph_uuid *lane, int64_t number)
 int ph_lane_log_write(struct ph_db *db, const struct ph_uuid *segment, const struct ph_uuid *ids,
                       size_t count, bool is_everywhere, struct ph_error *err)
 {
-    const enum ph_stmt stmt = is_everywhere ? PH_STMT_LANE_LOG_REPLICATE : PH_STMT_LANE_LOG_PUT;
+    const ph_stmt_id stmt = is_everywhere ? PH_STMT_LANE_LOG_REPLICATE : PH_STMT_LANE_LOG_PUT;
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     int result = PH_OK;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Table outboundMessage. The row of chunk 0 also holds the record and the owner. */
+#include "db/statement_ids.h"
 #include "queue/cassandra/tables.h"
 
 struct reading {

@@ -6,6 +6,7 @@
  *
  * A request has a TTL, so a server that was frozen or cut off does not act on it after the requester has given up.
  */
+#include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 
 enum {

@@ -100,7 +100,7 @@ int ph_lane_mark(struct ph_db *db, const struct ph_uuid *lane, const struct ph_l
                  struct ph_error *err) PH_MUST_USE;
 
 /* Applies a plan of one statement. */
-int ph_lane_write_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned count,
+int ph_lane_write_values(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned count,
                          struct ph_error *err) PH_MUST_USE;
 #define ph_lane_write(db, err, stmt, ...)                     \
     ph_lane_write_values(                                     \

@@ -8,6 +8,7 @@
  *
  * A server with sending off takes over only lanes that have nothing but quarantined mail, because it would not send the rest.
  */
+#include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 #include "queue/record.h"
 

@@ -3,6 +3,7 @@
  * The writes on the path of a message. Adding takes two rounds: the log row, then the content with the record. In that order
  * a crash never leaves content that no log lists. The lane and the segment are filled in when the plan is submitted.
  */
+#include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 #include "queue/record.h"
 

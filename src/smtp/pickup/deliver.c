@@ -5,6 +5,7 @@
  */
 #include <stdio.h>
 
+#include "base/metric_ids.h"
 #include "delivery/filter/edit.h"
 #include "delivery/outgoing/sending.h"
 #include "mime/date.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns results into an action. The enhanced status codes are those of RFC 7372. */
+#include "base/metric_ids.h"
 #include "base/problems.h"
 #include "smtp/sender_auth/checks.h"
 

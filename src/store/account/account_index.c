@@ -3,6 +3,7 @@
 #include "store/account/account_index.h"
 
 #include "db/optional.h"
+#include "db/statement_ids.h"
 
 enum { PARAMS_MAX = 3, VERIFY_READS_MAX = 256, FILL_ROWS_MAX = 256 };
 
@@ -103,8 +104,8 @@ int ph_store_index_verify(struct ph_db *db, ph_index_check *check, struct ph_ind
 
 /* The first columns of SCAN are the parameters of PUT. */
 static const struct source {
-    enum ph_stmt scan;
-    enum ph_stmt put;
+    ph_stmt_id scan;
+    ph_stmt_id put;
     unsigned columns;
 } sources[] = {
     {PH_STMT_MIGRATE_USERS, PH_STMT_ACCOUNT_INDEX_FILL_USER, 1},

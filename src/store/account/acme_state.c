@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "db/statement_ids.h"
+
 int ph_store_acme_state_read(struct ph_db *db, const char *kind, const char *name, ph_acme_state_each *each,
                              void *ctx, struct ph_error *err)
 {

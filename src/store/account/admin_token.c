@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/admin_token.h"
 
+#include "db/statement_ids.h"
 #include "store/account/account_index.h"
 
 /* False for a row that says too little, which no token is then taken for. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/app_password.h"
 
+#include "db/statement_ids.h"
+
 /* On Cassandra, a use that is recorded just after a revocation leaves a row without a hash. It is skipped. */
 static bool read_row(const struct ph_rows *rows, struct ph_app_password_row *row)
 {

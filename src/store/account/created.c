@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/created.h"
 
+#include "db/statement_ids.h"
+
 int ph_store_user_created(struct ph_db *db, struct ph_bytes user, int64_t *out_us, struct ph_error *err)
 {
     struct ph_rows *rows;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/directory_link.h"
 
+#include "db/statement_ids.h"
+
 int ph_store_directory_link_get(struct ph_db *db, struct ph_bytes id, struct ph_arena *arena,
                                 struct ph_bytes *out_name, struct ph_error *err)
 {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/dkim_key.h"
 
+#include "db/statement_ids.h"
+
 static bool read_row(const struct ph_rows *rows, struct ph_dkim_key_row *row)
 {
     return ph_row_bytes(rows, 0, &row->selector) && ph_row_bytes(rows, 1, &row->algorithm) &&

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/domain.h"
 
+#include "db/statement_ids.h"
 #include "store/account/user.h"
 
 int ph_store_domain_check(struct ph_db *db, struct ph_bytes domain, struct ph_error *err)

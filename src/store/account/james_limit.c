@@ -2,6 +2,7 @@
 #include "store/account/james_limit.h"
 
 #include "db/james_tables.h"
+#include "db/statement_ids.h"
 #include "store/account/quota_limit-private.h"
 
 /* The columns of James's reads. The first two kinds have one column for each enum ph_quota_type. */
@@ -9,7 +10,7 @@ enum { COLUMN_MAX = 0, COLUMN_WRITTEN = PH_QUOTA_TYPE_COUNT, COLUMN_KEY = 2 * PH
 enum { READS_PER_NAME = 2 }; /* James's table, then quotaLimit */
 
 static const struct {
-    enum ph_stmt get, list, set;
+    ph_stmt_id get, list, set;
 } statements[PH_QUOTA_SCOPE_COUNT] = {
     {PH_STMT_QUOTA_JAMES_USER_GET, PH_STMT_QUOTA_JAMES_USER_LIST, PH_STMT_QUOTA_JAMES_USER_SET},
     {PH_STMT_QUOTA_JAMES_DOMAIN_GET, PH_STMT_QUOTA_JAMES_DOMAIN_LIST, PH_STMT_QUOTA_JAMES_DOMAIN_SET},

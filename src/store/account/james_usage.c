@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/james_usage.h"
 
+#include "db/statement_ids.h"
 #include "store/account/quota_limit-private.h"
 
 static void take_row(const struct ph_rows *rows, enum ph_james_tables table, struct ph_james_usage *usage)
@@ -19,7 +20,7 @@ static void take_row(const struct ph_rows *rows, enum ph_james_tables table, str
 int ph_store_james_usage_get(struct ph_db *db, enum ph_james_tables table, struct ph_bytes user,
                              struct ph_james_usage *out_usage, struct ph_error *err)
 {
-    const enum ph_stmt stmt =
+    const ph_stmt_id stmt =
         table == PH_JAMES_USAGE_3_8 ? PH_STMT_USAGE_JAMES_3_8_GET : PH_STMT_USAGE_JAMES_3_9_GET;
     struct ph_arena arena;
     struct ph_rows *rows;

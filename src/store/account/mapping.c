@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/mapping.h"
 
+#include "db/statement_ids.h"
 #include "store/account/account_index.h"
 
 struct ph_db_read ph_store_mapping_read(struct ph_bytes user, struct ph_bytes domain,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/quota_limit.h"
 
+#include "db/statement_ids.h"
 #include "store/account/james_limit.h"
 #include "store/account/quota_limit-private.h"
 
@@ -96,7 +97,7 @@ int ph_store_quota_limits_get(struct ph_db *db, struct ph_bytes user,
     return result;
 }
 
-static int has_rows(struct ph_db *db, enum ph_stmt stmt, bool *out_any, struct ph_error *err)
+static int has_rows(struct ph_db *db, ph_stmt_id stmt, bool *out_any, struct ph_error *err)
 {
     struct ph_rows *rows;
     int result = ph_db_query_values(db, stmt, NULL, 0, &rows, err);

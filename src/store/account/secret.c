@@ -4,6 +4,7 @@
 #include "store/task_progress.h"
 
 #include "db/restored.h"
+#include "db/statement_ids.h"
 
 enum { SECRET_MAX = 128 };
 

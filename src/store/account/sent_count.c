@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/sent_count.h"
 
+#include "db/statement_ids.h"
+
 int ph_store_sent_count_list(struct ph_db *db, const char *account, uint32_t first_slot,
                              void (*each)(const struct ph_sent_count *row, void *ctx), void *ctx,
                              struct ph_error *err)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/submission.h"
 
+#include "db/statement_ids.h"
 #include "db/trusted_date.h"
 
 static const uint64_t KEPT_US = UINT64_C(86400000000) * PH_SUBMISSION_KEPT_DAYS;

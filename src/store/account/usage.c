@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/usage.h"
 
+#include "db/statement_ids.h"
+
 int ph_store_usage_of_user(struct ph_db *db, struct ph_bytes user, struct ph_usage *out_usage,
                            struct ph_error *err)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/user.h"
 
+#include "db/statement_ids.h"
 #include "store/account/account_index.h"
 
 static struct ph_bytes column(const struct ph_rows *rows, unsigned at, struct ph_arena *arena)

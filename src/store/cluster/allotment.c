@@ -4,6 +4,8 @@
 #include <endian.h>
 #include <stdlib.h>
 
+#include "db/statement_ids.h"
+
 enum { ITEM_BYTES = 13, IS_NEW = 1, IS_GONE = 2 };
 
 /* ---- What a batch or a mark is about: a flag, the key and the UID of each, big-endian ---- */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/catch_up.h"
 
+#include "db/statement_ids.h"
 #include "store/message/state.h"
 
 enum { BATCH = 256 };

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 
 void ph_store_change_log_put(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *account,
                              uint32_t lane, const struct ph_change_row *row)
@@ -126,7 +127,7 @@ int ph_store_change_log_catch_up(struct ph_db *db, const struct ph_uuid *message
 }
 
 /* Reads COLUMN of the only row of STMT; 0 if there is none. */
-static int read_number(struct ph_db *db, enum ph_stmt stmt, struct ph_value param, unsigned column,
+static int read_number(struct ph_db *db, ph_stmt_id stmt, struct ph_value param, unsigned column,
                        uint64_t *out_number, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 
 struct ph_uuid ph_store_count_account(struct ph_bytes user)
 {

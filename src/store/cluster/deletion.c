@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "db/optional.h"
+#include "db/statement_ids.h"
 
 enum { KEY_BYTES = 8, ITEM_BYTES = KEY_BYTES + PH_UUID_BYTES, DONE_TTL_SECONDS = 120 };
 

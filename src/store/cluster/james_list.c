@@ -4,11 +4,12 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 
 static const struct {
-    enum ph_stmt list;
-    enum ph_stmt put;
-    enum ph_stmt remove;
+    ph_stmt_id list;
+    ph_stmt_id put;
+    ph_stmt_id remove;
 } statements[PH_JAMES_LIST_COUNT] = {
     [PH_JAMES_UNSEEN] = {PH_STMT_JAMES_UNSEEN_LIST, PH_STMT_JAMES_UNSEEN_PUT, PH_STMT_JAMES_UNSEEN_REMOVE},
     [PH_JAMES_DELETED] = {PH_STMT_JAMES_DELETED_LIST, PH_STMT_JAMES_DELETED_PUT,

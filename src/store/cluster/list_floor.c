@@ -3,6 +3,8 @@
 
 #include <endian.h>
 
+#include "db/statement_ids.h"
+
 /* listed, each of eight octets, big-endian: made_ms, floor, oldest_first, oldest_last, then the keys. */
 enum { HEAD = 4 };
 

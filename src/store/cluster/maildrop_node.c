@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/maildrop_node.h"
 
+#include "db/statement_ids.h"
+
 void ph_store_maildrop_node_put(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                 const struct ph_maildrop_node *node, uint64_t timestamp_us)
 {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/node_list.h"
 
+#include "db/statement_ids.h"
+
 static void read_text(const struct ph_rows *rows, unsigned column, char out[PH_NODE_TEXT_MAX])
 {
     struct ph_bytes text;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/old_keys.h"
 
+#include "db/statement_ids.h"
 #include "store/message/id.h"
 #include "store/message/imap_uid.h"
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/pop3_floor.h"
 
+#include "db/statement_ids.h"
+
 /* kept: oldest_from, oldest_to, then the ids. */
 enum { BOUNDS = 2 };
 
@@ -94,7 +96,7 @@ bool ph_pop3_floor_hides(const struct ph_pop3_floor *floor, const struct ph_uuid
     return true;
 }
 
-static struct ph_db_read read_range(enum ph_stmt stmt, const struct ph_uuid *mailbox_id,
+static struct ph_db_read read_range(ph_stmt_id stmt, const struct ph_uuid *mailbox_id,
                                     const struct ph_uuid *from, const struct ph_uuid *to,
                                     struct ph_arena *arena)
 {
@@ -107,7 +109,7 @@ static struct ph_db_read read_range(enum ph_stmt stmt, const struct ph_uuid *mai
     return (struct ph_db_read){stmt, to == NULL ? 2 : 3, params};
 }
 
-static struct ph_db_read read_kept(enum ph_stmt stmt, const struct ph_uuid *mailbox_id,
+static struct ph_db_read read_kept(ph_stmt_id stmt, const struct ph_uuid *mailbox_id,
                                    const struct ph_pop3_floor *floor, struct ph_arena *arena)
 {
     struct ph_value *params = ph_arena_alloc(arena, 2 * sizeof *params);

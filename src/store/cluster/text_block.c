@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "db/optional.h"
+#include "db/statement_ids.h"
 
 bool ph_store_text_has_tables(const struct ph_db *db)
 {

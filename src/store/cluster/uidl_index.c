@@ -2,6 +2,7 @@
 #include "store/cluster/uidl_index.h"
 
 #include "db/ahead.h"
+#include "db/statement_ids.h"
 
 void ph_store_uidl_index_read_ahead(struct ph_db *db, const struct ph_uuid *mailbox, struct ph_bytes uidl)
 {

@@ -3,6 +3,7 @@
 
 #include <endian.h>
 
+#include "db/statement_ids.h"
 #include "store/mailbox/index_entries.h"
 
 enum { FORMAT = 1, PARTS_AT_ONCE = 16, PART_BYTES_MAX = 1 << 20 };

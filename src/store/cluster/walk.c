@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/walk.h"
 
-static int walk(struct ph_db *db, enum ph_stmt stmt, bool is_mailbox_first, int64_t after, ph_walk_each *each,
+#include "db/statement_ids.h"
+
+static int walk(struct ph_db *db, ph_stmt_id stmt, bool is_mailbox_first, int64_t after, ph_walk_each *each,
                 void *ctx, struct ph_error *err)
 {
     struct ph_rows *rows;

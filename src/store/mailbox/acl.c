@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/acl.h"
 
+#include "db/statement_ids.h"
+
 struct ph_db_read ph_store_acl_read(const struct ph_uuid *mailbox, struct ph_value params[1])
 {
     params[0] = ph_uuid_value(mailbox);

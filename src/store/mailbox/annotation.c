@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/utf8.h"
+#include "db/statement_ids.h"
 #include "db/trusted_date.h"
 
 enum { MARK_SECONDS_MAX = 366 * 86400, MARKS_PER_PURGE = 64 };

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/counter.h"
 
+#include "db/statement_ids.h"
+
 static const struct {
-    enum ph_stmt get;
-    enum ph_stmt insert;
-    enum ph_stmt advance;
+    ph_stmt_id get;
+    ph_stmt_id insert;
+    ph_stmt_id advance;
 } counters[] = {
     [PH_COUNTER_UID] = {PH_STMT_MESSAGE_COUNTER_GET, PH_STMT_MESSAGE_COUNTER_INSERT,
                         PH_STMT_MESSAGE_COUNTER_ADVANCE},
@@ -14,7 +16,7 @@ static const struct {
 int ph_store_counter_get(struct ph_db *db, enum ph_counter counter, const struct ph_uuid *mailbox,
                          uint64_t *out_number, bool *out_exists, struct ph_error *err)
 {
-    enum ph_stmt stmt = counters[counter].get;
+    ph_stmt_id stmt = counters[counter].get;
     struct ph_rows *rows;
     *out_number = 0;
     *out_exists = false;

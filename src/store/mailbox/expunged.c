@@ -9,6 +9,8 @@
 
 #include <stdlib.h>
 
+#include "db/statement_ids.h"
+
 /* The column `uids` of a start row. No message has this UID. */
 #define START_UIDS "0"
 

@@ -2,6 +2,7 @@
 #include "store/mailbox/import_state.h"
 
 #include "db/ahead.h"
+#include "db/statement_ids.h"
 
 int ph_store_import_get(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_import_state *out_state,
                         struct ph_error *err)

@@ -5,6 +5,7 @@
  */
 #include "store/mailbox/index.h"
 
+#include "db/statement_ids.h"
 #include "store/mailbox/index_entries.h"
 
 enum { BLOCK_UIDS = 512 /* as the triggers have it */, BLOCKS_AT_ONCE = 32, ARENA_BYTES = 32 << 10 };

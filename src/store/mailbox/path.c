@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/path.h"
 
+#include "db/statement_ids.h"
 #include "store/cluster/walk.h"
 
 struct ph_db_read ph_store_mailbox_read(const struct ph_mailbox_row *row, struct ph_value params[2])
@@ -120,7 +121,7 @@ int ph_store_mailbox_list(struct ph_db *db, struct ph_bytes user,
     return result;
 }
 
-static int walk(struct ph_db *db, enum ph_stmt stmt, int64_t after, ph_mailbox_walk_each *each, void *ctx,
+static int walk(struct ph_db *db, ph_stmt_id stmt, int64_t after, ph_mailbox_walk_each *each, void *ctx,
                 struct ph_error *err)
 {
     struct ph_rows *rows;
@@ -161,7 +162,7 @@ int ph_store_mailbox_walk(struct ph_db *db, int64_t after, ph_mailbox_walk_each 
     return walk(db, PH_STMT_MAILBOX_WALK, after, each, ctx, err);
 }
 
-static bool is_planned(const struct ph_plan *plan, enum ph_stmt path, const struct ph_mailbox_row *row)
+static bool is_planned(const struct ph_plan *plan, ph_stmt_id path, const struct ph_mailbox_row *row)
 {
     for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
         if (entry->stmt == path && ph_uuid_eq(&entry->params[2].uuid, &row->id) &&
@@ -175,7 +176,7 @@ static bool is_planned(const struct ph_plan *plan, enum ph_stmt path, const stru
 
 /* Writes a name once per plan. In profile lwt, the inserts for the messages of a batch would compete for one row.
  * WRITTEN_US, unless it is 0, is the timestamp of the own row. */
-static void add(struct ph_plan *plan, enum ph_stmt path, const struct ph_mailbox_row *row, int if_exists,
+static void add(struct ph_plan *plan, ph_stmt_id path, const struct ph_mailbox_row *row, int if_exists,
                 uint64_t written_us)
 {
     if (if_exists != PH_ECONFLICT && is_planned(plan, path, row)) {

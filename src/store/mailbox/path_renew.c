@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/path_renew.h"
 
+#include "db/statement_ids.h"
+
 void ph_store_mailbox_replace_uid_validity(struct ph_plan *plan, const struct ph_mailbox_row *row,
                                            bool is_local)
 {

@@ -3,6 +3,8 @@
 
 #include <endian.h>
 
+#include "db/statement_ids.h"
+
 /* One value, so that of two that are written in the same microsecond nothing is mixed. */
 enum {
     UID_VALIDITY,

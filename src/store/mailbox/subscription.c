@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/subscription.h"
 
+#include "db/statement_ids.h"
+
 int ph_store_subscription_take(struct ph_rows *rows, int (*each)(struct ph_bytes name, void *ctx), void *ctx,
                                struct ph_error *err)
 {

@@ -2,6 +2,7 @@
 #include "store/message/ahead.h"
 
 #include "blob/segment/store.h"
+#include "db/statement_ids.h"
 
 static int take(const struct ph_rows *rows, struct ph_message_ahead *out_one, struct ph_error *err)
 {

@@ -2,6 +2,7 @@
 #include "store/message/email_index.h"
 
 #include "db/optional.h"
+#include "db/statement_ids.h"
 
 /* The lowest TimeUUID. No message has it. */
 static const struct ph_uuid lowest_id = {.b = {[6] = 0x10, [8] = 0x80}};
@@ -87,7 +88,7 @@ void ph_store_email_index_set_complete(struct ph_plan *plan, const struct ph_uui
                 ph_bool(is_complete));
 }
 
-static void add_write(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_stmt stmt,
+static void add_write(struct ph_plan *plan, enum ph_plan_stage stage, ph_stmt_id stmt,
                       const struct ph_index_entry *entry)
 {
     const struct ph_value values[] = {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/message/id.h"
 
+#include "db/statement_ids.h"
+
 void ph_store_message_id_add(struct ph_plan *plan, const struct ph_message_row *row,
                              struct ph_number_slots *out_slots)
 {

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "db/encryption.h"
+#include "db/statement_ids.h"
 #include "store/cluster/deletion.h"
 
 void ph_store_kept_values(const struct ph_message_kept *kept, struct ph_value *out_values)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 
 struct listing {
     const struct ph_uuid *const *mailbox_ids;
@@ -52,9 +53,9 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     return result;
 }
 
-static enum ph_stmt stmt_for(unsigned wants, bool is_named)
+static ph_stmt_id stmt_for(unsigned wants, bool is_named)
 {
-    static const enum ph_stmt stmts[][2] = {
+    static const ph_stmt_id stmts[][2] = {
         [0] = {PH_STMT_MESSAGE_ID_ROWS, PH_STMT_MESSAGE_ID_NAMED},
         [PH_LISTING_ENVELOPE] = {PH_STMT_MESSAGE_ID_ROWS_ENVELOPE, PH_STMT_MESSAGE_ID_NAMED_ENVELOPE},
         [PH_LISTING_STRUCTURE] = {PH_STMT_MESSAGE_ID_ROWS_STRUCTURE, PH_STMT_MESSAGE_ID_NAMED_STRUCTURE},

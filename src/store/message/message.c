@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "store/message/properties.h"
 
 static bool fill_number(const struct ph_rows *rows, unsigned column, uint64_t *number)

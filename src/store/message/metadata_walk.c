@@ -4,11 +4,12 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "store/cluster/walk.h"
 
 enum { PAGE_ROWS = 256, TOKEN_BYTES = 8 };
 
-static const enum ph_stmt walks[PH_METADATA_TABLE_COUNT] = {
+static const ph_stmt_id walks[PH_METADATA_TABLE_COUNT] = {
     [PH_METADATA_TRUTH] = PH_STMT_METADATA_WALK_TRUTH,
     [PH_METADATA_PROJECTION] = PH_STMT_METADATA_WALK_PROJECTION,
 };
@@ -47,7 +48,7 @@ static void set_key(enum ph_metadata_table table, struct ph_metadata_row *row)
 }
 
 /* Runs STMT, with the key of AFTER. */
-static int query(struct ph_db *db, enum ph_stmt stmt, enum ph_metadata_table table,
+static int query(struct ph_db *db, ph_stmt_id stmt, enum ph_metadata_table table,
                  const struct ph_metadata_row *after, struct ph_rows **out_rows, struct ph_error *err)
 {
     struct ph_uuid first = {{0}};
@@ -174,7 +175,7 @@ int ph_store_metadata_walk(struct ph_db *db, enum ph_metadata_table table, struc
 int ph_store_metadata_get(struct ph_db *db, enum ph_metadata_table table, const struct ph_message_row *key,
                           struct ph_metadata_row *out_row, bool *out_exists, struct ph_error *err)
 {
-    const enum ph_stmt stmt =
+    const ph_stmt_id stmt =
         table == PH_METADATA_TRUTH ? PH_STMT_METADATA_GET_TRUTH : PH_STMT_METADATA_GET_PROJECTION;
     struct ph_rows *rows;
     *out_exists = false;

@@ -2,6 +2,7 @@
 #include "store/message/pop3_metadata.h"
 
 #include "db/ahead.h"
+#include "db/statement_ids.h"
 
 void ph_store_pop3_metadata_add(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                 const struct ph_uuid *message_id, uint64_t size)
@@ -17,7 +18,7 @@ void ph_store_pop3_metadata_add_again(struct ph_plan *plan, const struct ph_uuid
                 ph_uuid_value(message_id), ph_i64((int64_t)size));
 }
 
-static void add_uidl(struct ph_plan *plan, enum ph_stmt stmt, const struct ph_uuid *mailbox_id,
+static void add_uidl(struct ph_plan *plan, ph_stmt_id stmt, const struct ph_uuid *mailbox_id,
                      const struct ph_uuid *message_id, uint64_t size, struct ph_bytes uidl)
 {
     struct ph_uuid id;

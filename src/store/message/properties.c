@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 
 #include "db/james_tables.h"
+#include "db/statement_ids.h"
 
 /* The parameters that both writes start with, and the most that either has. */
 enum { COMMON_PARAMS = 14, PARAMS_MAX = COMMON_PARAMS + 5 };

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "db/encryption.h"
+#include "db/statement_ids.h"
 #include "store/cluster/deletion.h"
 #include "store/message/id.h"
 
@@ -89,7 +90,7 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     return result < 0 ? result : PH_OK;
 }
 
-static int read_states(struct ph_db *db, enum ph_stmt stmt, struct reading reading, size_t count,
+static int read_states(struct ph_db *db, ph_stmt_id stmt, struct reading reading, size_t count,
                        struct ph_error *err)
 {
     struct ph_value(*params)[2] = ph_alloc(count * sizeof *params);
@@ -222,7 +223,7 @@ static int take_everywhere(struct ph_rows *rows, size_t index, void *ctx, struct
     return result;
 }
 
-static int read_everywhere(struct ph_db *db, enum ph_stmt stmt, struct everywhere everywhere, size_t count,
+static int read_everywhere(struct ph_db *db, ph_stmt_id stmt, struct everywhere everywhere, size_t count,
                            struct ph_error *err)
 {
     struct ph_value *params = ph_alloc((count + 1) * sizeof *params);
@@ -268,7 +269,7 @@ static int collect(size_t index, const struct ph_message_state *state, void *ctx
 }
 
 /* The rows name the mailboxes whose deletion records are needed. Those that were not thought likely take a second round trip. */
-static int read_undeleted(struct ph_db *db, enum ph_stmt stmt, struct everywhere everywhere, size_t count,
+static int read_undeleted(struct ph_db *db, ph_stmt_id stmt, struct everywhere everywhere, size_t count,
                           struct ph_error *err)
 {
     if (!ph_store_has_deletions(db)) {

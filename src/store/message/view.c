@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/message/view.h"
 
+#include "db/statement_ids.h"
+
 bool ph_store_message_view_row(const struct ph_rows *rows, struct ph_message_viewed *out)
 {
     static const enum ph_flag flags[] = {PH_FLAG_ANSWERED, PH_FLAG_DELETED, PH_FLAG_DRAFT,

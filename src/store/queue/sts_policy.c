@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/queue/sts_policy.h"
 
+#include "db/statement_ids.h"
 #include "db/trusted_date.h"
 
 int ph_store_sts_policy_get(struct ph_db *db, const char *domain, struct ph_arena *arena,

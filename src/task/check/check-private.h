@@ -41,7 +41,7 @@ static inline const struct ph_uuid *ph_check_uuid(const struct ph_check_row *row
 
 /* One walk over a table. */
 struct ph_check_pass {
-    enum ph_stmt page;   /* the key behind which it begins, then how many rows */
+    ph_stmt_id page;     /* the key behind which it begins, then how many rows */
     unsigned key_count;  /* columns of the key, the first of each row */
     const char *columns; /* a letter each: u UUID, i number, t text */
     /* What is wrong with a row: 1 << each enum ph_check_kind. */

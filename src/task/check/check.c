@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "base/thread.h"
+#include "db/statement_ids.h"
 #include "task/check/check-private.h"
 
 /* As many may have come between two rows that stood next to each other. */
@@ -345,7 +346,7 @@ static int check_database(struct ph_check *check)
 {
     struct ph_rows *rows = NULL;
     struct ph_error reason = {0};
-    enum ph_stmt stmt = check->options->is_full ? PH_STMT_CHECK_DATABASE : PH_STMT_CHECK_DATABASE_QUICKLY;
+    ph_stmt_id stmt = check->options->is_full ? PH_STMT_CHECK_DATABASE : PH_STMT_CHECK_DATABASE_QUICKLY;
     int result = ph_db_query_values(check->options->db, stmt, NULL, 0, &rows, &reason);
     while (result == PH_OK) {
         int next = ph_rows_next(rows, &reason);

@@ -18,6 +18,7 @@
 #include "blob/format/record.h"
 #include "blob/segment/damage.h"
 #include "blob/segment/rows.h"
+#include "db/statement_ids.h"
 #include "task/check/check-private.h"
 
 enum { CHUNK_MAX = 1 << 18, BUCKETS_MAX = 1 << 21 };

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "blob/segment/rows.h"
+#include "db/statement_ids.h"
 
 enum { STEP_ROWS = 4096 };
 
@@ -34,7 +35,7 @@ static int read_page(struct ph_db *db, const struct ph_damaged_scan *scan, struc
                      size_t *out_count, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
-    const enum ph_stmt stmt =
+    const ph_stmt_id stmt =
         scan->part == PH_DAMAGED_IN_QUEUE ? PH_STMT_CHECK_QUEUE_PAGE : PH_STMT_CHECK_REFERENCE_PAGE;
     int result = ph_db_query(db, &rows, err, stmt, ph_uuid_value(&scan->after), ph_i64(STEP_ROWS));
     while (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {

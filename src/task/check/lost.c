@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/statement_ids.h"
 #include "task/check/check-private.h"
 
 enum { LOST_MAX = 1 << 20 };

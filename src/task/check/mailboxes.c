@@ -3,6 +3,7 @@
  * Mailboxes: mailboxPathV3 is the truth of names, mailbox its projection by id. But a mailbox that holds mail and has
  * lost its name gets it back from the projection: its owner wants the mail.
  */
+#include "db/statement_ids.h"
 #include "store/mailbox/counter.h"
 #include "task/check/check-private.h"
 

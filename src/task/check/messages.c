@@ -7,6 +7,7 @@
  * content, and no mailbox has it, it was not deleted (deleting takes both with the last mailbox, in one transaction); it
  * was lost, and is put back. The list by UID goes first, since it has the flags and the UID.
  */
+#include "db/statement_ids.h"
 #include "store/message/message.h"
 #include "task/check/check-private.h"
 

@@ -2,6 +2,7 @@
 /* The outbound queue: each record must decode, and its content must have a row. content.c verifies the content itself. */
 #include <stdlib.h>
 
+#include "db/statement_ids.h"
 #include "queue/record.h"
 #include "task/check/check-private.h"
 

@@ -8,6 +8,7 @@
 #include "base/pace.h"
 #include "base/thread.h"
 #include "blob/segment/damage.h"
+#include "db/statement_ids.h"
 #include "store/task_progress.h"
 #include "task/check/check-private.h"
 

@@ -15,6 +15,7 @@
 #include "blob/format/record.h"
 #include "blob/segment/rows.h"
 #include "blob/segment/unnamed.h"
+#include "db/statement_ids.h"
 #include "task/check/check-private.h"
 
 struct balance {

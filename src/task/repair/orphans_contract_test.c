@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "db/optional.h"
+#include "db/statement_ids.h"
 #include "mailbox/test_mail.h"
 
 #define ALICE "alice@example.org"

@@ -10,6 +10,7 @@
 #include "admin/operations/accounts/missing_target.h"
 #include "base/text/spelling.h"
 #include "base/utf8.h"
+#include "db/statement_ids.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"

@@ -2,6 +2,7 @@
 /* The commands and metrics of the directory. */
 #include "account/directory/directory.h"
 #include "admin/metrics-private.h"
+#include "base/metric_ids.h"
 #include "store/account/user.h"
 
 void ph_scrape_ldap(struct ph_scrape *scrape, enum ph_metric metric)

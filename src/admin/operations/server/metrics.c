@@ -8,6 +8,7 @@
 #include "acme/acme.h"
 #include "admin/metrics-private.h"
 #include "admin/operations/store/backup.h"
+#include "base/metric_ids.h"
 #include "base/periodic.h"
 #include "base/problems.h"
 #include "net/guest.h"

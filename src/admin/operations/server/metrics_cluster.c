@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The metrics of notifications between servers. */
 #include "admin/metrics-private.h"
+#include "base/metric_ids.h"
 #include "mailbox/notify/notifier.h"
 
 void ph_scrape_cluster(struct ph_scrape *scrape, enum ph_metric metric)

@@ -4,6 +4,8 @@
 
 #include "admin/health/held_mail.h"
 #include "admin/metrics-private.h"
+#include "base/metric_ids.h"
+#include "db/statement_ids.h"
 #include "mailbox/deleter/deleter.h"
 
 void ph_scrape_store_begin(struct ph_scrape *scrape)

@@ -2,6 +2,7 @@
 /* How far tasks are and what they found, on all servers of the store, for the operation `metrics`. */
 #include "admin/metrics-private.h"
 #include "admin/tasks/schedule.h"
+#include "base/metric_ids.h"
 
 enum { OPERATION_BYTES = 64 };
 

@@ -6,6 +6,7 @@
 #include "admin/operations/operations-private.h"
 #include "base/mem.h"
 #include "base/periodic.h"
+#include "db/statement_ids.h"
 #include "mailbox/deleter/deleter.h"
 #include "queue/queue.h"
 #include "store/key/master_key.h"

@@ -4,6 +4,7 @@
 #include "admin/health/backup_state.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/metric_ids.h"
 #include "db/encryption.h"
 #include "mailbox/history.h"
 #include "migrate/store/standby.h"

@@ -4,6 +4,7 @@
 #include "admin/health/mirrors.h"
 #include "admin/metrics-private.h"
 #include "admin/operations/declaration.h"
+#include "base/metric_ids.h"
 
 static bool changes_store(const struct ph_admin_request *request)
 {

@@ -14,6 +14,7 @@
 #include "app/cli/help/docs.h"
 #include "app/cli/help/help.h"
 #include "app/config/table.h"
+#include "base/metric_ids.h"
 #include "base/metrics.h"
 #include "delivery/origin.h"
 
