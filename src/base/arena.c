@@ -13,12 +13,12 @@ struct ph_arena_chunk {
     _Alignas(max_align_t) uint8_t data[];
 };
 
-enum { DEFAULT_CHUNK_BYTES = 4096, SHORT_BYTES = 256 };
+enum { SHORT_BYTES = 256 };
 
 void ph_arena_init(struct ph_arena *arena, size_t chunk_bytes)
 {
     arena->chunks = NULL;
-    arena->chunk_bytes = chunk_bytes == 0 ? DEFAULT_CHUNK_BYTES : chunk_bytes;
+    arena->chunk_bytes = chunk_bytes == 0 ? PH_ARENA_CHUNK_BYTES : chunk_bytes;
 }
 
 void ph_arena_reset(struct ph_arena *arena)

@@ -12,6 +12,8 @@
 #include "base/bytes.h"
 #include "base/error.h"
 
+enum { PH_ARENA_CHUNK_BYTES = 4096 };
+
 struct ph_arena_chunk;
 
 struct ph_arena {

@@ -67,6 +67,7 @@ unit_tests = files(
   'hash_index_test.c',
   'hash_test.c',
   'jobs_test.c',
+  'local_test.c',
   'log_test.c',
   'map_test.c',
   'metrics_test.c',
