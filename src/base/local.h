@@ -9,7 +9,8 @@
  *
  * PH_TRY hides a return, so tools/check-returns refuses it in a function that unlocks, frees or wipes by hand.
  * Clean-up runs after the return value is computed, in the reverse order of the declarations. Initialize each such variable in its
- * declaration, and do not jump past one with `goto` or `case`. For a JSON value, use jansson's json_auto_t.
+ * declaration or in the next statement, and do not jump past one with `goto` or `case`. For a JSON value, use jansson's json_auto_t.
+ * A compound literal in the argument of PH_TRY lives only until the end of that statement.
  */
 #ifndef PH_BASE_LOCAL_H
 #define PH_BASE_LOCAL_H
