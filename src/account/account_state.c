@@ -16,6 +16,7 @@
 #include "account/records.h"
 #include "account/state_cache.h"
 #include "account/state_rows.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 struct key {
@@ -189,20 +190,17 @@ uint64_t ph_account_states_now_us(const struct ph_account_states *states)
 
 int ph_account_check_not_moving(struct ph_account_states *states, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes from = user;
     struct ph_bytes to = user;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
     if (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, user, &arena, &to) ||
         ph_account_state_get(states, PH_ACCOUNT_MOVING_FROM, user, &arena, &from)) {
-        result = ph_fail(
+        return ph_fail(
             err, PH_EBUSY,
             "the user is being renamed; if that was interrupted, run `posthouse user rename %.*s %.*s`",
             (int)from.len, (const char *)from.ptr, (int)to.len, (const char *)to.ptr);
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* ---- In the store ---- */
@@ -347,9 +345,8 @@ static int apply_change(void *ctx, const struct ph_account_change *change, bool 
     const struct ph_record_kind *kind = ph_record_kind((int)change->state);
     const struct key key = {(int)change->state, change->name};
     struct ph_bytes value = {0};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     int result = PH_OK;
-    ph_arena_init(&arena, 0);
     if (kind == NULL || (kind->effects & PH_IS_ANNOUNCED) == 0) {
         result = ph_record_get(states->db, PH_RECORD_STATES, PH_BYTES(""), change->text, &arena, &value, err);
     }
@@ -357,7 +354,6 @@ static int apply_change(void *ctx, const struct ph_account_change *change, bool 
         notify(states, key, value.len > 0 || (is_news && change->is_set));
     }
     *out_value_hash = ph_change_feed_hash(value);
-    ph_arena_fini(&arena);
     return result;
 }
 

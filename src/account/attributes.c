@@ -9,6 +9,7 @@
 #include "account/listing.h"
 #include "account/records.h"
 #include "account/unclaimed.h"
+#include "base/local.h"
 #include "base/utf8.h"
 
 static const char DISPLAY_NAME[] = "/display-name";
@@ -48,14 +49,11 @@ int ph_user_check_active(struct ph_accounts *accounts, struct ph_bytes user, str
 
 static int end_web_sessions(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_records_remove(&plan, PH_RECORD_WEB_SESSIONS, user);
-    const int result = ph_db_apply(accounts->db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(accounts->db, &plan, err);
 }
 
 int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_bytes user, bool is_suspended,
@@ -111,16 +109,10 @@ void ph_user_plan_display_name(struct ph_plan *plan, struct ph_bytes user, struc
 int ph_user_set_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes name,
                              struct ph_error *err)
 {
-    int result = ph_display_name_check(name, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    struct ph_arena arena;
+    PH_TRY(ph_display_name_check(name, err));
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_user_plan_display_name(&plan, user, ph_bytes_trim(name));
-    result = ph_db_apply(accounts->db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(accounts->db, &plan, err);
 }

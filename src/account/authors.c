@@ -3,6 +3,7 @@
 #include "account/authors.h"
 
 #include "base/array.h"
+#include "base/local.h"
 
 static const char *const names[PH_AUTHOR_COUNT] = {"site", "customer", "user"};
 
@@ -57,19 +58,17 @@ int ph_author_set(struct ph_accounts *accounts, const struct ph_authored *rule, 
                   struct ph_bytes own_value, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_bytes name = name_of(rule, &arena);
     const char *record =
         ph_author_is_recorded(rule, author)
             ? ph_arena_printf(&arena, "%s\t%s\t%s", names[author], ph_arena_strdup(&arena, rule->value),
                               ph_arena_strdup(&arena, own_value))
             : "";
-    const int result = record[0] != '\0' || ph_account_state_get(states, PH_RULE_AUTHOR, name, NULL, NULL)
-                           ? ph_account_state_set(states, PH_RULE_AUTHOR, name, ph_bytes_str(record), err)
-                           : PH_OK;
-    ph_arena_fini(&arena);
-    return result;
+    if (record[0] != '\0' || ph_account_state_get(states, PH_RULE_AUTHOR, name, NULL, NULL)) {
+        return ph_account_state_set(states, PH_RULE_AUTHOR, name, ph_bytes_str(record), err);
+    }
+    return PH_OK;
 }
 
 struct listing {

@@ -18,6 +18,7 @@
 #include "account/records.h"
 #include "account/state_cache.h"
 #include "account/state_rows.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/cluster.h"
 #include "db/optional.h"
@@ -279,7 +280,7 @@ static int read_from(struct ph_change_feed *feed, uint64_t from_us, struct ph_st
     from_us = from_us + SECONDS(KEPT_SECONDS) < until_us ? until_us - SECONDS(KEPT_SECONDS) : from_us;
     const struct ph_value from =
         ph_text_str(ph_arena_printf(&rows->arena, "#%0*llu", TIME_DIGITS, (unsigned long long)from_us));
-    PH_ARRAY(struct ph_db_read) reads = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_db_read) reads = {0};
     for (uint64_t day = from_us / SECONDS(DAY_SECONDS); day <= until_us / SECONDS(DAY_SECONDS); day++) {
         const struct ph_uuid id = day_id(day);
         ph_array_push(&reads, read_of(PH_STMT_ACCOUNT_CHANGES, ph_uuid_value(&id), from, &rows->arena));
@@ -288,9 +289,7 @@ static int read_from(struct ph_change_feed *feed, uint64_t from_us, struct ph_st
         const struct ph_uuid id = ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES(""));
         ph_array_push(&reads, read_of(PH_STMT_ACCOUNT_CHANGES, ph_uuid_value(&id), from, &rows->arena));
     }
-    const int result = ph_db_query_each(feed->db, reads.items, reads.count, NULL, copy_rows, rows, err);
-    ph_array_fini(&reads);
-    return result;
+    return ph_db_query_each(feed->db, reads.items, reads.count, NULL, copy_rows, rows, err);
 }
 
 static void take(struct ph_change_feed *feed, const struct ph_annotation *row)
@@ -332,10 +331,7 @@ static int advance(struct ph_change_feed *feed, struct pending *pending, struct 
         /* A state that was set and cleared before this process started concerns none of its sessions. */
         const bool is_news = is_announced || (!pending->was_applied && pending->time_us >= feed->started_us);
         uint64_t hash = 0;
-        const int result = feed->reader.apply(feed->reader.ctx, change, is_news, &hash, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(feed->reader.apply(feed->reader.ctx, change, is_news, &hash, err));
         pending->was_applied = true;
         pending->is_visible = is_announced || change->value_hash == 0 || hash == change->value_hash ||
                               is_superseded(feed, pending);
@@ -479,13 +475,11 @@ static int resume_position(struct ph_change_feed *feed, struct ph_arena *arena, 
     if (feed->stored_us != 0 || !ph_db_may_lag(feed->db)) {
         return PH_OK;
     }
-    const int result = ph_record_get_number(feed->db, PH_RECORD_CHANGES, PH_BYTES(""),
-                                            position_key(feed, arena), &stored_us, err);
-    if (result == PH_OK) {
-        feed->stored_us = stored_us != 0 ? stored_us : feed->started_us - SECONDS(2 * STORE_SECONDS);
-        feed->position_us = feed->stored_us < feed->position_us ? feed->stored_us : feed->position_us;
-    }
-    return result;
+    PH_TRY(ph_record_get_number(feed->db, PH_RECORD_CHANGES, PH_BYTES(""), position_key(feed, arena),
+                                &stored_us, err));
+    feed->stored_us = stored_us != 0 ? stored_us : feed->started_us - SECONDS(2 * STORE_SECONDS);
+    feed->position_us = feed->stored_us < feed->position_us ? feed->stored_us : feed->position_us;
+    return PH_OK;
 }
 
 /* The caller holds the reader's lock. */
@@ -494,9 +488,9 @@ static int move_position(struct ph_change_feed *feed, uint64_t to_us, struct ph_
 {
     const uint64_t kept_us = SECONDS(ph_db_allows_deletions(feed->db) ? KEPT_SECONDS : OLD_FEED_KEPT_SECONDS);
     const bool has_gap = feed->position_us + kept_us < to_us + SECONDS(LATE_SECONDS);
-    const int result = has_gap ? feed->reader.reload(feed->reader.ctx, err) : PH_OK;
-    if (result != PH_OK || to_us <= feed->position_us) {
-        return result;
+    PH_TRY(has_gap ? feed->reader.reload(feed->reader.ctx, err) : PH_OK);
+    if (to_us <= feed->position_us) {
+        return PH_OK;
     }
     forget_before(feed, feed->position_us - SECONDS(2 * LATE_SECONDS));
     feed->position_us = to_us;

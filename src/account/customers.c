@@ -10,6 +10,7 @@
 #include "account/account_state.h"
 #include "account/accounts-private.h"
 #include "base/array.h"
+#include "base/local.h"
 
 struct names {
     struct ph_arena *arena;
@@ -60,12 +61,8 @@ struct ph_bytes ph_customer_name(struct ph_accounts *accounts, struct ph_bytes d
 bool ph_domains_have_same_customer(struct ph_accounts *accounts, struct ph_bytes domain,
                                    struct ph_bytes other)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool is_same =
-        ph_bytes_eq(ph_customer_of(accounts, domain, &arena), ph_customer_of(accounts, other, &arena));
-    ph_arena_fini(&arena);
-    return is_same;
+    PH_LOCAL_ARENA(arena);
+    return ph_bytes_eq(ph_customer_of(accounts, domain, &arena), ph_customer_of(accounts, other, &arena));
 }
 
 uint64_t ph_customers_mark(struct ph_accounts *accounts)
@@ -95,7 +92,7 @@ static int compare_names(const void *one, const void *other)
 /* Returns NAMES as a sorted list without duplicates. */
 static struct ph_bytes join_sorted(struct names *names)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     if (names->list.count == 0) {
         return PH_BYTES("");
     }
@@ -106,9 +103,7 @@ static struct ph_bytes join_sorted(struct names *names)
             ph_buf_bytes(&text, names->list.items[i]);
         }
     }
-    const struct ph_bytes list = ph_arena_bytes(names->arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return list;
+    return ph_arena_bytes(names->arena, ph_buf_view(&text));
 }
 
 struct ph_bytes ph_customer_members(struct ph_accounts *accounts, struct ph_bytes name,

@@ -9,6 +9,7 @@
 #include "account/address.h"
 #include "account/customers.h"
 #include "account/records.h"
+#include "base/local.h"
 
 enum { NAME_BYTES = 4 * PH_ADDRESS_MAX, USERS_PER_PLAN = 100 };
 
@@ -87,14 +88,12 @@ uint64_t ph_domain_setting_get(struct ph_accounts *accounts, struct ph_bytes dom
         return PH_DOMAIN_UNSET;
     }
     char space[NAME_BYTES];
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes text = {0};
     uint64_t value = 0;
-    ph_arena_init(&arena, 0);
     const bool is_set = ph_account_state_get(accounts->states, PH_RULE_SETTING,
                                              state_name(domain, keys[setting], space), &arena, &text) &&
                         ph_bytes_to_u64(text, &value);
-    ph_arena_fini(&arena);
     return is_set ? value : PH_DOMAIN_UNSET;
 }
 
@@ -113,28 +112,24 @@ static int store(struct ph_accounts *accounts, struct ph_bytes domain, enum ph_d
 int ph_domain_setting_set(struct ph_accounts *accounts, struct ph_bytes domain,
                           enum ph_domain_setting setting, uint64_t value, struct ph_error *err)
 {
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes rest = ph_customer_domains(accounts, domain, &arena);
     do {
-        result = store(accounts, ph_bytes_next_word(&rest), setting, value, err);
-    } while (result == PH_OK && rest.len > 0);
-    ph_arena_fini(&arena);
-    return result;
+        PH_TRY(store(accounts, ph_bytes_next_word(&rest), setting, value, err));
+    } while (rest.len > 0);
+    return PH_OK;
 }
 
 int ph_domain_settings_copy(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
                             struct ph_error *err)
 {
-    int result = PH_OK;
-    for (unsigned setting = 0; result == PH_OK && setting < PH_DOMAIN_SETTING_COUNT; setting++) {
+    for (unsigned setting = 0; setting < PH_DOMAIN_SETTING_COUNT; setting++) {
         const uint64_t value = ph_domain_setting_get(accounts, from, setting);
         if (value != ph_domain_setting_get(accounts, to, setting)) {
-            result = store(accounts, to, setting, value, err);
+            PH_TRY(store(accounts, to, setting, value, err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Isolation ---- */
@@ -187,15 +182,11 @@ int ph_domain_count_free_places(struct ph_accounts *accounts, struct ph_bytes do
     if (*out_count == PH_DOMAIN_UNSET) {
         return PH_OK;
     }
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    for (struct ph_bytes rest = ph_customer_domains(accounts, domain, &arena);
-         result == PH_OK && rest.len > 0;) {
-        result = ph_user_list(accounts, ph_bytes_next_word(&rest), take_place, out_count, err);
+    PH_LOCAL_ARENA(arena);
+    for (struct ph_bytes rest = ph_customer_domains(accounts, domain, &arena); rest.len > 0;) {
+        PH_TRY(ph_user_list(accounts, ph_bytes_next_word(&rest), take_place, out_count, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_domain_refuse_user(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
@@ -208,8 +199,8 @@ int ph_domain_refuse_user(struct ph_accounts *accounts, struct ph_bytes domain, 
 int ph_domain_check_free_place(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
     uint64_t count = 0;
-    const int result = ph_domain_count_free_places(accounts, ph_domain_of(user), &count, err);
-    return result == PH_OK && count == 0 ? ph_domain_refuse_user(accounts, ph_domain_of(user), err) : result;
+    PH_TRY(ph_domain_count_free_places(accounts, ph_domain_of(user), &count, err));
+    return count == 0 ? ph_domain_refuse_user(accounts, ph_domain_of(user), err) : PH_OK;
 }
 
 /* ---- Suspension ---- */

@@ -2,6 +2,7 @@
 #include "account/domain_tenure.h"
 
 #include "account/identity.h"
+#include "base/local.h"
 
 static struct ph_bytes state_name(struct ph_bytes domain, struct ph_arena *arena)
 {
@@ -13,14 +14,12 @@ static uint64_t start_of(struct ph_account_states *states, struct ph_bytes domai
     if (!ph_account_state_is_used(states, PH_ACCOUNT_REMOVED)) {
         return 0;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes value = {0};
     uint64_t start_us = 0;
-    ph_arena_init(&arena, 0);
     const bool is_known =
         ph_account_state_get(states, PH_ACCOUNT_REMOVED, state_name(domain, &arena), &arena, &value) &&
         ph_bytes_to_u64(value, &start_us);
-    ph_arena_fini(&arena);
     return is_known ? start_us : 0;
 }
 
@@ -40,12 +39,8 @@ struct ph_bytes ph_domain_tenure_key(struct ph_accounts *accounts, struct ph_byt
 
 int ph_domain_tenure_note_removal(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const int result =
-        ph_identity_note_removal(ph_accounts_states(accounts), state_name(domain, &arena), err);
-    ph_arena_fini(&arena);
-    return result;
+    PH_LOCAL_ARENA(arena);
+    return ph_identity_note_removal(ph_accounts_states(accounts), state_name(domain, &arena), err);
 }
 
 /* Mail to the domain while it was elsewhere is not the next customer's either. */
@@ -128,13 +123,10 @@ struct ph_bytes ph_domain_follow(struct ph_account_states *states, struct ph_byt
 int ph_domain_note_rename(struct ph_account_states *states, const struct ph_domain_rename *rename,
                           struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *name =
         ph_arena_printf(&arena, "@%s\t%llu %llu", ph_arena_strdup(&arena, rename->from),
                         (unsigned long long)rename->at_us, (unsigned long long)rename->tenure_start_us);
-    const int result = ph_account_state_set(states, PH_ACCOUNT_RENAMED, ph_bytes_str(name),
-                                            state_name(rename->to, &arena), err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_account_state_set(states, PH_ACCOUNT_RENAMED, ph_bytes_str(name),
+                                state_name(rename->to, &arena), err);
 }

@@ -14,6 +14,7 @@
 #include "account/identity.h"
 #include "account/record_rows.h"
 #include "base/array.h"
+#include "base/local.h"
 
 #define ACCOUNT_PREFIX "u:"
 #define DELEGATED_MARK "delegated"
@@ -164,23 +165,21 @@ static int find_stored(struct ph_accounts *accounts, struct ph_bytes name, enum 
     const struct subjects subjects = subjects_of(accounts, name, arena);
     const char *all = ph_arena_printf(arena, "%c/", PH_RULE_HOLD);
     bool has_any = false;
-    int result = ph_db_find_annotation(accounts->db, &id, ph_bytes_str(all), reach, &has_any, err);
-    for (unsigned i = 0; result == PH_OK && has_any && !*out_is_held && i < subjects.count; i++) {
+    PH_TRY(ph_db_find_annotation(accounts->db, &id, ph_bytes_str(all), reach, &has_any, err));
+    for (unsigned i = 0; has_any && !*out_is_held && i < subjects.count; i++) {
         const char *prefix = ph_arena_printf(arena, "%s%s\t", all, ph_arena_strdup(arena, subjects.list[i]));
-        result = ph_db_find_annotation(accounts->db, &id, ph_bytes_str(prefix), reach, out_is_held, err);
+        PH_TRY(ph_db_find_annotation(accounts->db, &id, ph_bytes_str(prefix), reach, out_is_held, err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_holds_apply(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
                    bool *out_is_held, struct ph_error *err)
 {
-    struct ph_arena arena;
-    int result = PH_OK;
+    PH_LOCAL_ARENA(arena);
     *out_is_held = false;
-    ph_arena_init(&arena, 0);
     if (needs_store(accounts, reach)) {
-        result = find_stored(accounts, name, reach, &arena, out_is_held, err);
+        PH_TRY(find_stored(accounts, name, reach, &arena, out_is_held, err));
     } else if (ph_account_state_is_used(accounts->states, PH_RULE_HOLD)) {
         const struct subjects subjects = subjects_of(accounts, name, &arena);
         for (unsigned i = 0; i < subjects.count && !*out_is_held; i++) {
@@ -188,8 +187,7 @@ int ph_holds_apply(struct ph_accounts *accounts, struct ph_bytes name, enum ph_d
                 ph_account_state_has_subject(accounts->states, PH_RULE_HOLD, subjects.list[i], PH_BYTES(""));
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 static int check_free(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
@@ -221,31 +219,27 @@ int ph_holds_check_free_everywhere(struct ph_accounts *accounts, struct ph_bytes
 static int store(struct ph_accounts *accounts, const struct ph_legal_hold *hold, bool is_set,
                  struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *name = ph_arena_printf(&arena, "%s\t%s", ph_arena_strdup(&arena, hold->subject),
                                        ph_arena_strdup(&arena, hold->id));
     const char *value =
         ph_arena_printf(&arena, "%llu%s\t%s\t%s\t%s", (unsigned long long)hold->since_ms,
                         hold->is_delegated ? " " DELEGATED_MARK : "", ph_arena_strdup(&arena, hold->author),
                         ph_arena_strdup(&arena, hold->origin), ph_arena_strdup(&arena, hold->reason));
-    const int result = ph_account_state_set(accounts->states, PH_RULE_HOLD, ph_bytes_str(name),
-                                            ph_bytes_str(is_set ? value : ""), err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_account_state_set(accounts->states, PH_RULE_HOLD, ph_bytes_str(name),
+                                ph_bytes_str(is_set ? value : ""), err);
 }
 
 int ph_hold_add(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)
 {
-    const int result = ph_db_admit_holds(accounts->db, err);
-    return result == PH_OK ? store(accounts, hold, true, err) : result;
+    PH_TRY(ph_db_admit_holds(accounts->db, err));
+    return store(accounts, hold, true, err);
 }
 
 static int release(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)
 {
-    const int result =
-        ph_account_state_set(accounts->states, PH_ACCOUNT_HOLD_ENDED, hold->subject, PH_BYTES("1"), err);
-    return result == PH_OK ? store(accounts, hold, false, err) : result;
+    PH_TRY(ph_account_state_set(accounts->states, PH_ACCOUNT_HOLD_ENDED, hold->subject, PH_BYTES("1"), err));
+    return store(accounts, hold, false, err);
 }
 
 /* HOLD itself goes last, so that an interrupted removal can be repeated. */
@@ -267,13 +261,10 @@ int ph_hold_remove(struct ph_accounts *accounts, const struct ph_legal_hold *hol
 
 bool ph_holds_has_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes id)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *name =
         ph_arena_printf(&arena, "@%s\t%s", ph_arena_strdup(&arena, domain), ph_arena_strdup(&arena, id));
-    const bool is_set = ph_account_state_get(accounts->states, PH_RULE_HOLD, ph_bytes_str(name), NULL, NULL);
-    ph_arena_fini(&arena);
-    return is_set;
+    return ph_account_state_get(accounts->states, PH_RULE_HOLD, ph_bytes_str(name), NULL, NULL);
 }
 
 /* A domain that is being renamed has its holds under both names. */
@@ -281,17 +272,15 @@ int ph_holds_follow_rename(struct ph_accounts *accounts, struct ph_bytes from, s
                            struct ph_error *err)
 {
     const struct ph_bytes domain = domain_of(from);
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_legal_hold *hold =
         ph_bytes_eq(domain, domain_of(to)) ? NULL : ph_holds_of(accounts, domain, &arena);
-    for (; result == PH_OK && hold != NULL; hold = hold->next) {
+    for (; hold != NULL; hold = hold->next) {
         hold->subject = ph_hold_subject(accounts, to, &arena);
         hold->origin = domain;
-        result =
-            ph_holds_has_domain(accounts, domain_of(to), hold->id) ? PH_OK : store(accounts, hold, true, err);
+        if (!ph_holds_has_domain(accounts, domain_of(to), hold->id)) {
+            PH_TRY(store(accounts, hold, true, err));
+        }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

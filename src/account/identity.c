@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "base/local.h"
+
 /* Another server may serve a removed user for a moment, and its clock may be ahead. Later records under a vacant name are from a
  * user that James or an older release has added. */
 static const uint64_t GRACE_US = UINT64_C(60) * 1000 * 1000;
@@ -133,13 +135,10 @@ bool ph_identity_was_removed(struct ph_account_states *states, struct ph_bytes k
 
 bool ph_identity_is_vacant(struct ph_account_states *states, struct ph_bytes name)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct tenures tenures;
-    ph_arena_init(&arena, 0);
     read_tenures(states, name, &arena, &tenures);
-    const bool is_vacant = last_of(&tenures)->key.len == 0;
-    ph_arena_fini(&arena);
-    return is_vacant;
+    return last_of(&tenures)->key.len == 0;
 }
 
 struct ph_bytes ph_identity_latest(struct ph_account_states *states, struct ph_bytes name,
@@ -184,7 +183,7 @@ static void append(struct tenures *tenures, struct ph_bytes key, uint64_t since_
 
 static int store(struct ph_account_states *states, const struct tenures *tenures, struct ph_error *err)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     const unsigned first =
         tenures->count > PH_IDENTITY_TENURES_MAX ? tenures->count - PH_IDENTITY_TENURES_MAX : 0;
     for (unsigned i = first; i < tenures->count; i++) {
@@ -193,48 +192,39 @@ static int store(struct ph_account_states *states, const struct tenures *tenures
         ph_buf_bytes(&text, tenures->list[i].key);
         ph_buf_byte(&text, '\n');
     }
-    const int result =
-        ph_account_state_set(states, PH_ACCOUNT_HOLDERS, tenures->name, ph_buf_view(&text), err);
-    ph_buf_fini(&text);
-    return result;
+    return ph_account_state_set(states, PH_ACCOUNT_HOLDERS, tenures->name, ph_buf_view(&text), err);
 }
 
 /* KEY empty: the key that is due. */
 static int occupy(struct ph_account_states *states, struct ph_bytes name, struct ph_bytes key,
                   struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct tenures tenures;
-    ph_arena_init(&arena, 0);
     read_tenures(states, name, &arena, &tenures);
     key = key.len > 0 ? key : present_key(&tenures, &arena);
-    int result = PH_OK;
     if (!ph_bytes_eq(last_of(&tenures)->key, key)) {
         if (!tenures.is_stored) {
             tenures.list[0].key = PH_BYTES(""); /* it had no holder */
         }
         append(&tenures, key, ph_account_states_now_us(states));
-        result = store(states, &tenures, err);
+        PH_TRY(store(states, &tenures, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_identity_vacate(struct ph_account_states *states, struct ph_bytes name, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct tenures tenures;
     const uint64_t now_us = ph_account_states_now_us(states);
-    ph_arena_init(&arena, 0);
     read_tenures(states, name, &arena, &tenures);
     if (last_of(&tenures)->key.len == 0) {
         const uint64_t added_us = last_of(&tenures)->since_us + GRACE_US;
         append(&tenures, present_key(&tenures, &arena), added_us < now_us ? added_us : now_us);
     }
     append(&tenures, PH_BYTES(""), now_us);
-    const int result = store(states, &tenures, err);
-    ph_arena_fini(&arena);
-    return result;
+    return store(states, &tenures, err);
 }
 
 int ph_identity_claim(struct ph_account_states *states, struct ph_bytes name, struct ph_error *err)
@@ -246,52 +236,45 @@ int ph_identity_claim(struct ph_account_states *states, struct ph_bytes name, st
 int ph_identity_skip_key(struct ph_account_states *states, struct ph_bytes name, struct ph_error *err)
 {
     enum { SHIFT_MAX_US = 1000 };
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct tenures tenures;
-    ph_arena_init(&arena, 0);
     read_tenures(states, name, &arena, &tenures);
     struct tenure *last = &tenures.list[tenures.count - 1];
-    int result = PH_OK;
     if (!tenures.is_stored || last->key.len == 0) {
         *last = (struct tenure){last->since_us + 1 + (ph_account_states_now_us(states) % SHIFT_MAX_US),
                                 PH_BYTES("")};
-        result = store(states, &tenures, err);
+        PH_TRY(store(states, &tenures, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_identity_assign(struct ph_account_states *states, struct ph_bytes name, struct ph_bytes key,
                        struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes known;
-    ph_arena_init(&arena, 0);
-    int result = occupy(states, name, key, err);
-    if (result == PH_OK && !ph_identity_find(states, key, &arena, &known)) {
-        result = ph_account_state_set(states, PH_ACCOUNT_NAME, key, name, err);
+    PH_TRY(occupy(states, name, key, err));
+    if (!ph_identity_find(states, key, &arena, &known)) {
+        return ph_account_state_set(states, PH_ACCOUNT_NAME, key, name, err);
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_identity_rename(struct ph_account_states *states, struct ph_bytes from, struct ph_bytes to,
                        struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct tenures old;
-    ph_arena_init(&arena, 0);
     read_tenures(states, from, &arena, &old);
     const bool is_done = last_of(&old)->key.len == 0 && old.count > 1 &&
                          ph_bytes_eq(old.list[old.count - 2].key, ph_identity_key(states, to, &arena));
     const struct ph_bytes key = present_key(&old, &arena);
-    int result = is_done ? PH_OK : occupy(states, to, key, err);
-    if (result == PH_OK && !is_done) {
-        result = ph_account_state_set(states, PH_ACCOUNT_NAME, key, to, err);
-        result = result == PH_OK ? ph_identity_vacate(states, from, err) : result;
+    PH_TRY(is_done ? PH_OK : occupy(states, to, key, err));
+    if (!is_done) {
+        PH_TRY(ph_account_state_set(states, PH_ACCOUNT_NAME, key, to, err));
+        PH_TRY(ph_identity_vacate(states, from, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_identity_note_removal(struct ph_account_states *states, struct ph_bytes name, struct ph_error *err)

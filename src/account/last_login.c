@@ -7,6 +7,7 @@
 #include "account/accounts-private.h"
 #include "account/identity.h"
 #include "account/records.h"
+#include "base/local.h"
 #include "base/map.h"
 #include "base/mem.h"
 
@@ -156,12 +157,10 @@ static void put_back(struct ph_last_logins *logins, const struct due *dues, size
 static struct ph_bytes merge(const struct ph_accounts *accounts, struct ph_bytes one, struct ph_bytes other,
                              struct ph_arena *arena)
 {
-    struct ph_login_list list = {0};
+    PH_LOCAL(ph_login_list_fini) struct ph_login_list list = {0};
     ph_login_list_parse(&list, one, oldest_ms_of(accounts));
     ph_login_list_parse(&list, other, oldest_ms_of(accounts));
-    const struct ph_bytes text = ph_login_list_format(&list, arena);
-    ph_login_list_fini(&list);
-    return text;
+    return ph_login_list_format(&list, arena);
 }
 
 static int write_some(struct ph_accounts *accounts, const char *server, const struct due *dues, size_t count,
@@ -170,17 +169,15 @@ static int write_some(struct ph_accounts *accounts, const char *server, const st
     struct ph_bytes keys[ACCOUNTS_PER_PLAN];
     struct ph_bytes servers[ACCOUNTS_PER_PLAN];
     struct ph_bytes stored[ACCOUNTS_PER_PLAN];
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     for (size_t i = 0; i < count; i++) {
         keys[i] = dues[i].key;
         servers[i] = ph_bytes_str(server);
     }
-    int result =
-        ph_records_get(accounts->db, PH_RECORD_RECENT_LOGINS, keys, servers, count, &arena, stored, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_records_get(accounts->db, PH_RECORD_RECENT_LOGINS, keys, servers, count, &arena, stored, err));
+    for (size_t i = 0; i < count; i++) {
         struct ph_bytes name;
         if (ph_identity_find(accounts->states, keys[i], &arena, &name)) {
             const struct ph_record_entry list = {servers[i],
@@ -192,19 +189,16 @@ static int write_some(struct ph_accounts *accounts, const char *server, const st
                                    PH_RECENT_LOGINS_DAYS * DAY_SECONDS);
         }
     }
-    result = result == PH_OK && plan.count > 0 ? ph_db_apply(accounts->db, &plan, err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    return plan.count > 0 ? ph_db_apply(accounts->db, &plan, err) : PH_OK;
 }
 
 int ph_last_logins_flush(struct ph_accounts *accounts, const struct ph_uuid *server, bool is_final,
                          struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     char id[PH_UUID_TEXT_LEN + 1];
-    due_list list = {0};
+    PH_LOCAL_HEAP due_list list = {0};
     int result = PH_OK;
-    ph_arena_init(&arena, 0);
     ph_uuid_format(server, id);
     take_due(accounts, is_final, &arena, &list);
     for (size_t at = 0; result == PH_OK && at < list.count; at += ACCOUNTS_PER_PLAN) {
@@ -215,8 +209,6 @@ int ph_last_logins_flush(struct ph_accounts *accounts, const struct ph_uuid *ser
             put_back(accounts->last_logins, list.items + at, left);
         }
     }
-    ph_array_fini(&list);
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -239,13 +231,11 @@ static int each_row(struct visit *visit, ph_record_visitor *each)
 static int expire_row(const struct ph_record_entry *row, void *ctx)
 {
     const struct visit *visit = ctx;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_bytes kept = merge(visit->accounts, row->value, PH_BYTES(""), &arena);
     if (kept.len != row->value.len) {
         ph_record_set(visit->plan, PH_RECORD_RECENT_LOGINS, visit->key, row->key, kept);
     }
-    ph_arena_fini(&arena);
     return PH_OK;
 }
 
@@ -285,16 +275,13 @@ int ph_last_logins_expire(struct ph_accounts *accounts, struct ph_error *err)
     if (!ph_db_traits(accounts->db)->is_local || now_ms_of(accounts) < accounts->last_logins->expiry_due_ms) {
         return PH_OK;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     struct visit visit = {accounts, err, .plan = &plan};
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     accounts->last_logins->expiry_due_ms = now_ms_of(accounts) + ((uint64_t)DAY_SECONDS * 1000);
-    int result = ph_user_list(accounts, PH_BYTES(""), expire_user, &visit, err);
-    result = result == PH_OK ? apply(&visit, 1) : result;
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_user_list(accounts, PH_BYTES(""), expire_user, &visit, err));
+    return apply(&visit, 1);
 }
 
 static int plan_removal(struct visit *visit, struct ph_bytes key)
@@ -314,17 +301,14 @@ static int plan_removal(struct visit *visit, struct ph_bytes key)
 
 int ph_last_login_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     struct visit visit = {accounts, err, .plan = &plan};
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const struct ph_bytes latest = ph_identity_latest(accounts->states, user, &arena);
     const bool is_removed = ph_identity_was_removed(accounts->states, latest, &arena);
-    int result = plan_removal(&visit, is_removed ? latest : ph_identity_key(accounts->states, user, &arena));
-    result = result == PH_OK ? apply(&visit, 1) : result;
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(plan_removal(&visit, is_removed ? latest : ph_identity_key(accounts->states, user, &arena)));
+    return apply(&visit, 1);
 }
 
 /* ---- Reading ---- */

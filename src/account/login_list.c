@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/local.h"
 #include "base/split.h"
 
 enum { IPV6_CLIENT_BYTES = 8 };
@@ -91,7 +92,7 @@ bool ph_login_list_add(struct ph_login_list *list, const struct ph_login_entry *
 
 struct ph_bytes ph_login_list_format(const struct ph_login_list *list, struct ph_arena *arena)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(text, SIZE_MAX / 2);
     for (size_t i = 0; i < list->entries.count; i++) {
         const struct ph_login_entry *entry = &list->entries.items[i];
         char address[PH_ADDRESS_TEXT_MAX];
@@ -103,9 +104,7 @@ struct ph_bytes ph_login_list_format(const struct ph_login_list *list, struct ph
         ph_buf_bytes(&text, entry->credential);
         ph_buf_byte(&text, '\n');
     }
-    const struct ph_bytes copy = ph_arena_bytes(arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return copy;
+    return ph_arena_bytes(arena, ph_buf_view(&text));
 }
 
 static struct ph_address parse_peer(struct ph_bytes word)

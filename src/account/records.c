@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "account/record_rows.h"
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "store/mailbox/annotation.h"
 
@@ -88,19 +89,15 @@ int ph_records_list(struct ph_db *db, enum ph_record_id kind, struct ph_bytes ow
                     ph_record_visitor *each, void *ctx, struct ph_error *err)
 {
     const struct ph_record_partition *partition = &ph_record_kind((int)kind)->partition;
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_bytes first = stored_key(kind, prefix, &arena);
     struct listing listing = {each, ctx, first.len - prefix.len, false};
-    for (unsigned shard = 0;
-         result == PH_OK && !listing.has_ended && (shard == 0 || shard < partition->shards); shard++) {
+    for (unsigned shard = 0; !listing.has_ended && (shard == 0 || shard < partition->shards); shard++) {
         const struct ph_uuid id =
             partition->shards > 0 ? site_id(partition, shard) : ph_record_rows_id(kind, owner);
-        result = ph_store_annotation_list(db, &id, first, visit, &listing, err);
+        PH_TRY(ph_store_annotation_list(db, &id, first, visit, &listing, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 struct ph_db_read ph_records_read(enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes prefix,
@@ -154,14 +151,12 @@ int ph_record_get(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owne
 int ph_record_get_number(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
                          uint64_t *out_number, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes value;
-    ph_arena_init(&arena, 0);
     const int result = ph_record_get(db, kind, owner, key, &arena, &value, err);
     if (!ph_bytes_to_u64(value, out_number)) {
         *out_number = 0;
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -261,9 +256,9 @@ int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record_id k
                      struct ph_error *err)
 {
     struct ph_bytes value;
-    const int result = ph_record_get(db, kind, user, user, plan->arena, &value, err);
-    if (result != PH_OK || value.len == 0) {
-        return result;
+    PH_TRY(ph_record_get(db, kind, user, user, plan->arena, &value, err));
+    if (value.len == 0) {
+        return PH_OK;
     }
     ph_record_remove(plan, kind, user, user);
     return 1;
@@ -282,13 +277,10 @@ int ph_records_move(struct ph_db *db, const struct ph_clock *clock, enum ph_reco
 int ph_record_is_marked(struct ph_db *db, const struct ph_clock *clock, struct ph_record_mark mark,
                         struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     uint64_t expires_ms = 0;
-    ph_arena_init(&arena, 0);
-    const int result =
-        ph_record_get_number(db, mark.kind, mark.owner, join("#", mark.name, &arena), &expires_ms, err);
-    ph_arena_fini(&arena);
-    return result == PH_OK && expires_ms > ph_real_us(clock) / 1000 ? 1 : result;
+    PH_TRY(ph_record_get_number(db, mark.kind, mark.owner, join("#", mark.name, &arena), &expires_ms, err));
+    return expires_ms > ph_real_us(clock) / 1000 ? 1 : PH_OK;
 }
 
 void ph_record_mark(struct ph_db *db, const struct ph_clock *clock, struct ph_plan *plan,

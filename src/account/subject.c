@@ -4,6 +4,7 @@
 #include "account/accounts-private.h"
 #include "account/identity.h"
 #include "account/subject_rows.h"
+#include "base/local.h"
 #include "base/thread.h"
 
 enum { LOCK_SECONDS = 10 };
@@ -55,12 +56,12 @@ static bool is_same(const struct ph_subject *bound, const struct ph_subject *sub
 /* Needs the subject lock. */
 static int complete_index(struct ph_accounts *accounts, const atomic_bool *stop, struct ph_error *err)
 {
-    const int result = accounts->has_subject_index ? PH_OK : ph_subject_index_fill(accounts, stop, err);
-    if (result == PH_OK && !accounts->has_subject_index) {
+    PH_TRY(accounts->has_subject_index ? PH_OK : ph_subject_index_fill(accounts, stop, err));
+    if (!accounts->has_subject_index) {
         accounts->has_subject_index = true;
         ph_name_cache_clear(accounts->names); /* it may hold results from the incomplete index */
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_subjects_prepare(struct ph_accounts *accounts, const atomic_bool *stop, struct ph_error *err)
@@ -95,34 +96,33 @@ static int find_other(struct job *job, const struct ph_subject *subject, struct 
     struct ph_accounts *accounts = job->accounts;
     struct ph_subject_candidate *one = NULL;
     *out_user = PH_BYTES("");
-    int result = ph_subject_index_get(accounts, subject->subject, &job->arena, &one, job->err);
-    for (; result == PH_OK && one != NULL && out_user->len == 0; one = one->next) {
+    PH_TRY(ph_subject_index_get(accounts, subject->subject, &job->arena, &one, job->err));
+    for (; one != NULL && out_user->len == 0; one = one->next) {
         struct ph_bytes user;
         struct ph_subject bound;
         if (ph_bytes_eq(one->key, job->key) ||
             !ph_identity_find(accounts->states, one->key, &job->arena, &user)) {
             continue;
         }
-        result = ph_subject_get(accounts, user, &job->arena, &bound, job->err);
-        if (result == PH_OK && is_same(&bound, subject)) {
+        PH_TRY(ph_subject_get(accounts, user, &job->arena, &bound, job->err));
+        if (is_same(&bound, subject)) {
             /* The identity does not record a removal by James. */
-            result = ph_accounts_check_user(accounts, user, job->err);
+            const int result = ph_accounts_check_user(accounts, user, job->err);
             *out_user = result == PH_OK ? user : *out_user;
-            result = result == PH_ENOTFOUND ? PH_OK : result;
+            PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int check_no_other(struct job *job, const struct ph_subject *subject)
 {
     struct ph_bytes other;
-    const int result = find_other(job, subject, &other);
-    return result == PH_OK && other.len > 0
-               ? ph_fail(job->err, PH_EDENIED,
-                         "the token's subject is bound to %s: see user set --oidc-subject",
-                         ph_arena_strdup(&job->arena, other))
-               : result;
+    PH_TRY(find_other(job, subject, &other));
+    return other.len > 0 ? ph_fail(job->err, PH_EDENIED,
+                                   "the token's subject is bound to %s: see user set --oidc-subject",
+                                   ph_arena_strdup(&job->arena, other))
+                         : PH_OK;
 }
 
 /* Like check_no_other, but caches a success. */
@@ -136,24 +136,22 @@ static int check_exclusive(struct job *job, const struct ph_subject *subject)
         return PH_OK;
     }
     const uint64_t mark = ph_name_cache_mark(cache);
-    const int result = check_no_other(job, subject);
-    if (result == PH_OK) {
-        ph_name_cache_put(cache, mark, PH_NAME_SUBJECT_HOLDER, subject->subject, true, job->key);
-    }
-    return result;
+    PH_TRY(check_no_other(job, subject));
+    ph_name_cache_put(cache, mark, PH_NAME_SUBJECT_HOLDER, subject->subject, true, job->key);
+    return PH_OK;
 }
 
 /* The error does not name the other account, which may be outside the caller's domains. */
 static int bind_if_free(struct job *job, const struct ph_subject *subject)
 {
     struct ph_bytes other;
-    int result = find_other(job, subject, &other);
-    if (result == PH_OK && other.len > 0) {
-        result = ph_fail(job->err, PH_ECONFLICT,
-                         "another account is bound to this OIDC subject; unbind that one first with "
-                         "user set --oidc-subject \"\"");
+    PH_TRY(find_other(job, subject, &other));
+    if (other.len > 0) {
+        return ph_fail(job->err, PH_ECONFLICT,
+                       "another account is bound to this OIDC subject; unbind that one first with "
+                       "user set --oidc-subject \"\"");
     }
-    return result == PH_OK ? ph_subject_row_put(job->accounts, job->key, subject, job->err) : result;
+    return ph_subject_row_put(job->accounts, job->key, subject, job->err);
 }
 
 int ph_subject_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_subject *subject,
@@ -183,17 +181,16 @@ static int check_former_holders(struct job *job, const struct ph_oidc_verdict *t
     if (token->issued_seconds > 0 && (uint64_t)token->issued_seconds < former.until_us / 1000000) {
         return ph_fail(job->err, PH_EDENIED, "the token is older than the account");
     }
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < former.count; i++) {
+    for (unsigned i = 0; i < former.count; i++) {
         struct ph_subject bound;
-        result = ph_subject_row_get(job->accounts, former.keys[i], &job->arena, &bound, job->err);
-        if (result == PH_OK && is_same(&bound, &(struct ph_subject){token->issuer, token->subject})) {
-            result = ph_fail(
+        PH_TRY(ph_subject_row_get(job->accounts, former.keys[i], &job->arena, &bound, job->err));
+        if (is_same(&bound, &(struct ph_subject){token->issuer, token->subject})) {
+            return ph_fail(
                 job->err, PH_EDENIED,
                 "the token's subject had an earlier account with this address: see user set --oidc-subject");
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* Checks that the address in TOKEN is enough to open an account without a binding. */
@@ -212,18 +209,16 @@ static int check_unbound(struct job *job, const struct ph_oidc_verdict *token)
 /* Binds the account to TOKEN, unless another login just has. Needs the subject lock. */
 static int bind_first(struct job *job, const struct ph_oidc_verdict *token, struct ph_subject *out_bound)
 {
-    int result = ph_subject_get(job->accounts, job->user, &job->arena, out_bound, job->err);
-    if (result != PH_OK || applies(out_bound, token->issuer)) {
-        return result;
+    PH_TRY(ph_subject_get(job->accounts, job->user, &job->arena, out_bound, job->err));
+    if (applies(out_bound, token->issuer)) {
+        return PH_OK;
     }
     *out_bound = (struct ph_subject){token->issuer, token->subject};
-    result = check_unbound(job, token);
-    result = result == PH_OK ? check_no_other(job, out_bound) : result;
-    if (result == PH_OK) {
-        /* A full disk must not prevent logins. The next one tries again. */
-        (void)!ph_subject_row_put(job->accounts, job->key, out_bound, &(struct ph_error){0});
-    }
-    return result;
+    PH_TRY(check_unbound(job, token));
+    PH_TRY(check_no_other(job, out_bound));
+    /* A full disk must not prevent logins. The next one tries again. */
+    (void)!ph_subject_row_put(job->accounts, job->key, out_bound, &(struct ph_error){0});
+    return PH_OK;
 }
 
 static int check_token(struct job *job, const struct ph_oidc_verdict *token)

@@ -5,6 +5,7 @@
 #include "account/accounts-private.h"
 #include "account/identity.h"
 #include "account/records.h"
+#include "base/local.h"
 #include "db/optional.h"
 #include "store/task_progress.h"
 
@@ -34,11 +35,10 @@ int ph_subject_row_get(struct ph_accounts *accounts, struct ph_bytes key, struct
 int ph_subject_row_put(struct ph_accounts *accounts, struct ph_bytes key, const struct ph_subject *subject,
                        struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     const char *text = "";
     int result = PH_OK;
-    ph_arena_init(&arena, 0);
     if (subject->subject.len > 0) {
         ph_plan_init(&plan, &arena);
         ph_record_put(&plan, PH_RECORD_OIDC_INDEX, subject->subject, key, PH_BYTES("1"));
@@ -51,7 +51,6 @@ int ph_subject_row_put(struct ph_accounts *accounts, struct ph_bytes key, const 
     ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_SUBJECT_CHANGED, key);
     result = result == PH_OK ? ph_db_apply(accounts->db, &plan, err) : result;
     ph_name_cache_drop(accounts->names, PH_NAME_SUBJECT, key);
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -94,46 +93,41 @@ static int fill_page(struct ph_accounts *accounts, const struct ph_store_names *
         keys[i] = ph_identity_key(accounts->states, users->list[i], arena);
     }
     /* A binding has the empty key, which is what SUBJECTS holds so far. */
-    int result = ph_records_get(accounts->db, PH_RECORD_OIDC_SUBJECT, keys, subjects, users->count, arena,
-                                values, err);
-    for (size_t i = 0; result == PH_OK && i < users->count; i++) {
+    PH_TRY(ph_records_get(accounts->db, PH_RECORD_OIDC_SUBJECT, keys, subjects, users->count, arena, values,
+                          err));
+    for (size_t i = 0; i < users->count; i++) {
         keys[count] = keys[i];
         subjects[count] = parse_note(values[i]).subject;
         count += subjects[count].len > 0 ? 1 : 0;
     }
-    result = result == PH_OK ? ph_records_get(accounts->db, PH_RECORD_OIDC_INDEX, subjects, keys, count,
-                                              arena, values, err)
-                             : result;
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_records_get(accounts->db, PH_RECORD_OIDC_INDEX, subjects, keys, count, arena, values, err));
+    for (size_t i = 0; i < count; i++) {
         if (values[i].len == 0) {
             ph_record_put(&plan, PH_RECORD_OIDC_INDEX, subjects[i], keys[i], PH_BYTES("1"));
         }
     }
-    return result == PH_OK && plan.count > 0 ? ph_db_apply(accounts->db, &plan, err) : result;
+    return plan.count > 0 ? ph_db_apply(accounts->db, &plan, err) : PH_OK;
 }
 
 static int fill_all(struct ph_accounts *accounts, const atomic_bool *stop, struct ph_error *err)
 {
     struct ph_store_names page = {.count = PH_STORE_PAGE_ROWS};
-    struct ph_buf after = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    while (result == PH_OK && page.count == PH_STORE_PAGE_ROWS) {
+    PH_LOCAL_BUF(after, SIZE_MAX);
+    PH_LOCAL_ARENA(arena);
+    while (page.count == PH_STORE_PAGE_ROWS) {
         ph_arena_reset(&arena);
-        result = stop != NULL && atomic_load(stop)
-                     ? ph_fail(err, PH_EBUSY, "the server is shutting down")
-                     : ph_store_user_page(accounts->db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)),
-                                          &arena, &page, err);
-        if (result == PH_OK && page.count > 0) {
+        if (stop != NULL && atomic_load(stop)) {
+            return ph_fail(err, PH_EBUSY, "the server is shutting down");
+        }
+        PH_TRY(ph_store_user_page(accounts->db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena,
+                                  &page, err));
+        if (page.count > 0) {
             ph_buf_clear(&after);
             ph_buf_bytes(&after, page.list[page.count - 1]);
-            result = fill_page(accounts, &page, &arena, err);
+            PH_TRY(fill_page(accounts, &page, &arena, err));
         }
     }
-    ph_buf_fini(&after);
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* A keyspace that has locked out release 0.2.0 gets no more notes without index rows, so it needs only one fill. */
@@ -144,8 +138,7 @@ int ph_subject_index_fill(struct ph_accounts *accounts, const atomic_bool *stop,
     }
     const struct ph_bytes name = PH_BYTES("oidc-index");
     struct ph_task_progress done = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     int result = ph_store_task_progress_get(accounts->db, name, &arena, &done, err);
     if (result == PH_ENOTFOUND) {
         struct ph_plan plan;
@@ -155,6 +148,5 @@ int ph_subject_index_fill(struct ph_accounts *accounts, const atomic_bool *stop,
         result = fill_all(accounts, stop, err);
         result = result == PH_OK ? ph_db_apply(accounts->db, &plan, err) : result;
     }
-    ph_arena_fini(&arena);
     return result;
 }

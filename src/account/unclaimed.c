@@ -4,6 +4,7 @@
 
 #include "account/accounts-private.h"
 #include "account/identity.h"
+#include "base/local.h"
 #include "db/cluster.h"
 #include "store/account/created.h"
 
@@ -46,18 +47,15 @@ static uint32_t local_datacenter(struct ph_accounts *accounts)
 static int store(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes key,
                  const int64_t *created_us, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *subject =
         ph_arena_printf(&arena, "%s\t%s", ph_arena_strdup(&arena, name), ph_arena_strdup(&arena, key));
     const char *value = created_us == NULL
                             ? ""
                             : ph_arena_printf(&arena, "%lu %lld", (unsigned long)local_datacenter(accounts),
                                               (long long)*created_us);
-    const int result = ph_account_state_set(accounts->states, PH_ACCOUNT_UNCLAIMED, ph_bytes_str(subject),
-                                            ph_bytes_str(value), err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_account_state_set(accounts->states, PH_ACCOUNT_UNCLAIMED, ph_bytes_str(subject),
+                                ph_bytes_str(value), err);
 }
 
 int ph_unclaimed_add(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes key,
@@ -82,8 +80,7 @@ int ph_unclaimed_check(struct ph_accounts *accounts, struct ph_bytes name, bool 
         return PH_OK;
     }
     struct ph_unclaimed list[PH_UNCLAIMED_MAX];
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const size_t count = ph_unclaimed_list(accounts->states, name, &arena, list);
     bool is_usable =
         count == 0 || (count == 1 && list[0].datacenter == local_datacenter(accounts) &&
@@ -93,7 +90,6 @@ int ph_unclaimed_check(struct ph_accounts *accounts, struct ph_bytes name, bool 
         is_usable = ph_store_user_created(accounts->db, name, &created_us, NULL) == PH_OK &&
                     (uint64_t)created_us == list[0].created_us;
     }
-    ph_arena_fini(&arena);
     return is_usable
                ? PH_OK
                : ph_fail(
@@ -109,6 +105,6 @@ int ph_account_check_settled(struct ph_accounts *accounts, struct ph_bytes user,
                        "the user is being removed; if that was interrupted, run `posthouse user remove %.*s`",
                        (int)user.len, (const char *)user.ptr);
     }
-    const int result = ph_account_check_not_moving(accounts->states, user, err);
-    return result == PH_OK ? ph_unclaimed_check(accounts, user, false, err) : result;
+    PH_TRY(ph_account_check_not_moving(accounts->states, user, err));
+    return ph_unclaimed_check(accounts, user, false, err);
 }

@@ -9,6 +9,7 @@
 #include "account/domain_settings.h"
 #include "account/unclaimed.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "store/account/mapping.h"
 #include "store/mailbox/path.h"
 
@@ -80,11 +81,11 @@ static int remove_stale_paths(struct ph_db *db, struct ph_bytes user, struct ph_
 
 int ph_account_claim_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
-    int result = ph_account_check_settled(accounts, user, err);
-    if (result != PH_OK || !ph_account_state_get(accounts->states, PH_ACCOUNT_RENAMED, user, NULL, NULL)) {
-        return result;
+    PH_TRY(ph_account_check_settled(accounts, user, err));
+    if (!ph_account_state_get(accounts->states, PH_ACCOUNT_RENAMED, user, NULL, NULL)) {
+        return PH_OK;
     }
-    result = ph_store_user_check(accounts->db, user, err);
+    int result = ph_store_user_check(accounts->db, user, err);
     if (result ==
         PH_ENOTFOUND) { /* otherwise the mailboxes are those of a user that another node has just added */
         result = remove_stale_paths(accounts->db, user, err);
@@ -106,12 +107,9 @@ static int check_is_free(struct ph_accounts *accounts, struct ph_bytes from, str
                          struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_mapping_row alias = row_of(to, join(PH_BYTES(ALIAS), from, arena));
-    int result = ph_accounts_check_name(to, err);
-    result = result == PH_OK ? ph_accounts_check_domain(accounts, alias.domain, err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
-    result = ph_store_user_check(accounts->db, to, err);
+    PH_TRY(ph_accounts_check_name(to, err));
+    PH_TRY(ph_accounts_check_domain(accounts, alias.domain, err));
+    int result = ph_store_user_check(accounts->db, to, err);
     if (result == PH_OK) {
         return ph_fail(err, PH_ECONFLICT, "user %.*s already exists", (int)to.len, (const char *)to.ptr);
     }
@@ -133,16 +131,14 @@ int ph_user_move_check(struct ph_accounts *accounts, struct ph_bytes from, struc
             err, PH_EINVALID,
             "cannot rename a user in a keyspace shared with James: use James's username change task");
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};
-    ph_arena_init(&arena, 0);
-    int result = ph_store_user_get(accounts->db, from, &arena, &row, err);
-    result = result == PH_OK ? check_is_free(accounts, from, to, &arena, err) : result;
-    if (result == PH_OK && !ph_domains_have_same_customer(accounts, ph_domain_of(from), ph_domain_of(to))) {
-        result = ph_domain_check_free_place(accounts, to, err);
+    PH_TRY(ph_store_user_get(accounts->db, from, &arena, &row, err));
+    PH_TRY(check_is_free(accounts, from, to, &arena, err));
+    if (!ph_domains_have_same_customer(accounts, ph_domain_of(from), ph_domain_of(to))) {
+        return ph_domain_check_free_place(accounts, to, err);
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* ---- Moving ---- */
@@ -154,10 +150,9 @@ int ph_user_move_row(struct ph_accounts *accounts, struct ph_bytes from, struct 
     if (result != PH_ENOTFOUND) {
         return result;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     struct ph_user_row row = {0};
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     result = ph_store_user_get(accounts->db, from, &arena, &row, err);
     if (result == PH_OK) {
@@ -167,7 +162,6 @@ int ph_user_move_row(struct ph_accounts *accounts, struct ph_bytes from, struct 
         result = ph_db_apply(accounts->db, &plan, err);
     }
     ph_name_cache_clear(accounts->names);
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -175,16 +169,14 @@ int ph_user_move_row(struct ph_accounts *accounts, struct ph_bytes from, struct 
 static int set_mapping(struct ph_accounts *accounts, const struct ph_mapping_row *row, bool is_present,
                        struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     (is_present ? ph_store_mapping_add : ph_store_mapping_remove)(&plan, row);
     const struct ph_bytes local = ph_bytes_eq(row->user, PH_BYTES("*")) ? PH_BYTES("") : row->user;
     ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_MAPPINGS_CHANGED,
                              ph_address_join(local, row->domain, &arena));
     const int result = ph_db_apply(accounts->db, &plan, err);
-    ph_arena_fini(&arena);
     return result == (is_present ? PH_ECONFLICT : PH_ENOTFOUND) ? PH_OK : result;
 }
 
@@ -274,9 +266,8 @@ static int move_mappings(struct mapping_move *move)
 {
     const struct ph_mapping_search search = {.to = move->from,
                                              .subaddress_separator = move->subaddress_separator};
-    const int result = ph_store_mapping_each(move->db, move->from, move_mapping, move, move->err);
-    return result == PH_OK ? ph_store_mapping_search(move->db, &search, move_mapping, move, move->err)
-                           : result;
+    PH_TRY(ph_store_mapping_each(move->db, move->from, move_mapping, move, move->err));
+    return ph_store_mapping_search(move->db, &search, move_mapping, move, move->err);
 }
 
 int ph_user_move_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
@@ -291,9 +282,8 @@ int ph_user_move_mappings(struct ph_accounts *accounts, struct ph_bytes from, st
 int ph_user_move_finish(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
                         bool keeps_address, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const struct ph_mapping_row alias = row_of(from, join(PH_BYTES(ALIAS), to, &arena));
     int result = set_mapping(accounts, &alias, keeps_address, err);
@@ -304,7 +294,6 @@ int ph_user_move_finish(struct ph_accounts *accounts, struct ph_bytes from, stru
         result = ph_db_apply(accounts->db, &plan, err);
     }
     ph_name_cache_clear(accounts->names);
-    ph_arena_fini(&arena);
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
@@ -369,20 +358,20 @@ static int copy_row(const struct ph_mapping_row *row, struct ph_arena *arena, vo
         return PH_OK;
     }
     struct ph_mapping_row moved = {row->user, move->to, row->mapping};
-    const int result = translate_target(move, &moved, arena);
-    return result == PH_OK ? add_moved(move, &moved, arena) : result;
+    PH_TRY(translate_target(move, &moved, arena));
+    return add_moved(move, &moved, arena);
 }
 
 static int redirect_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
 {
     const struct mapping_move *move = ctx;
     struct ph_mapping_row moved = *row;
-    int result = ph_bytes_eq(row->domain, move->from) ? PH_OK : translate_target(move, &moved, arena);
-    if (result != PH_OK || ph_bytes_eq(moved.mapping, row->mapping)) {
-        return result;
+    PH_TRY(ph_bytes_eq(row->domain, move->from) ? PH_OK : translate_target(move, &moved, arena));
+    if (ph_bytes_eq(moved.mapping, row->mapping)) {
+        return PH_OK;
     }
-    result = add_moved(move, &moved, arena);
-    return result == PH_OK ? set_mapping(move->accounts, row, false, move->err) : result;
+    PH_TRY(add_moved(move, &moved, arena));
+    return set_mapping(move->accounts, row, false, move->err);
 }
 
 static int replace_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
@@ -392,9 +381,9 @@ static int replace_row(const struct ph_mapping_row *row, struct ph_arena *arena,
         return PH_OK;
     }
     const struct ph_mapping_row alias = {row->user, row->domain, alias_to(row, move->to, arena)};
-    int result = copy_row(row, arena, ctx); /* it may have been added since the copy */
-    result = result == PH_OK ? set_mapping(move->accounts, &alias, true, move->err) : result;
-    return result == PH_OK ? set_mapping(move->accounts, row, false, move->err) : result;
+    PH_TRY(copy_row(row, arena, ctx)); /* it may have been added since the copy */
+    PH_TRY(set_mapping(move->accounts, &alias, true, move->err));
+    return set_mapping(move->accounts, row, false, move->err);
 }
 
 static int each_row(struct mapping_move *move, struct ph_mapping_search search, ph_mapping_row_each *each)
@@ -415,13 +404,10 @@ int ph_domain_switch_mappings(struct ph_accounts *accounts, struct ph_bytes from
                               struct ph_error *err)
 {
     struct mapping_move move = {accounts, accounts->db, from, to, '\0', err};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const int result =
-        each_row(&move, (struct ph_mapping_search){.to = join(PH_BYTES("@"), from, &arena)}, redirect_row);
-    ph_arena_fini(&arena);
-    return result == PH_OK ? each_row(&move, (struct ph_mapping_search){.from_domain = from}, replace_row)
-                           : result;
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(
+        each_row(&move, (struct ph_mapping_search){.to = join(PH_BYTES("@"), from, &arena)}, redirect_row));
+    return each_row(&move, (struct ph_mapping_search){.from_domain = from}, replace_row);
 }
 
 struct survey {

@@ -4,6 +4,7 @@
 #include "account/accounts-private.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 
 static bool has_domain(struct ph_bytes name)
@@ -92,13 +93,10 @@ static int search_domains(struct ph_accounts *accounts, struct ph_bytes local, s
 {
     struct candidates candidates = {.local = local, .arena = arena};
     unsigned found = 0;
-    int result = ph_domain_list(accounts, add_candidate, &candidates, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_domain_list(accounts, add_candidate, &candidates, err));
     ph_accounts_prefetch(accounts, candidates.list, candidates.count);
     for (unsigned i = 0; i < candidates.count; i++) {
-        result = ph_accounts_check_user(accounts, candidates.list[i], err);
+        const int result = ph_accounts_check_user(accounts, candidates.list[i], err);
         if (result == PH_OK) {
             *out_user = candidates.list[i];
             found++;
@@ -118,11 +116,9 @@ static int find_only_user(struct ph_accounts *accounts, struct ph_bytes local, s
         return PH_OK;
     }
     const uint64_t mark = ph_name_cache_mark(accounts->names);
-    const int result = search_domains(accounts, local, arena, out_user, err);
-    if (result == PH_OK) {
-        ph_name_cache_put(accounts->names, mark, PH_NAME_LOGIN, local, true, *out_user);
-    }
-    return result;
+    PH_TRY(search_domains(accounts, local, arena, out_user, err));
+    ph_name_cache_put(accounts->names, mark, PH_NAME_LOGIN, local, true, *out_user);
+    return PH_OK;
 }
 
 int ph_user_of_login(struct ph_accounts *accounts, struct ph_bytes local, struct ph_arena *arena,

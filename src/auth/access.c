@@ -6,20 +6,19 @@
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/web_sessions.h"
 #include "auth/roles.h"
+#include "base/local.h"
 
 enum { LIST_BYTES_MAX = 4096 };
 
 int ph_access_end_sessions(struct ph_auth *auth, struct ph_bytes user, const char *selection,
                            struct ph_error *err)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     ph_buf_bytes(&text, user);
     ph_buf_printf(&text, "\n%s", selection);
     ph_auth_forget(auth, user);
-    const int result = ph_account_state_announce(ph_accounts_states(auth->options.accounts),
-                                                 PH_ACCOUNT_END_SESSIONS, ph_buf_view(&text), err);
-    ph_buf_fini(&text);
-    return result;
+    return ph_account_state_announce(ph_accounts_states(auth->options.accounts), PH_ACCOUNT_END_SESSIONS,
+                                     ph_buf_view(&text), err);
 }
 
 void ph_access_parse_ending(struct ph_bytes text, struct ph_bytes *out_user, struct ph_bytes *out_selection)
@@ -82,13 +81,12 @@ static int put_list(struct ph_bytes list,
 
 int ph_access_parse_limits(struct ph_login_limits *limits, struct ph_arena *arena, struct ph_error *err)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     int result = put_list(limits->protocols, check_protocol, arena, &text, err);
     const size_t end = text.len;
     result = result == PH_OK ? put_list(limits->networks, check_network, arena, &text, err) : result;
     const struct ph_bytes both = ph_bytes_str(ph_arena_strdup(arena, ph_buf_view(&text)));
     *limits = (struct ph_login_limits){ph_bytes_first(both, end), ph_bytes_from(both, end)};
-    ph_buf_fini(&text);
     return result;
 }
 
@@ -97,19 +95,15 @@ int ph_access_set_limits(struct ph_accounts *accounts, struct ph_bytes user,
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
     struct ph_login_limits parsed = *limits;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = ph_access_parse_limits(&parsed, &arena, err);
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_access_parse_limits(&parsed, &arena, err));
     const struct ph_bytes text =
         ph_bytes_str(ph_arena_printf(&arena, "%s\n%s", ph_arena_strdup(&arena, parsed.protocols),
                                      ph_arena_strdup(&arena, parsed.networks)));
-    if (result == PH_OK &&
-        (text.len > 1 || ph_account_state_get(states, PH_ACCOUNT_LIMITS, user, NULL, NULL))) {
-        result =
-            ph_account_state_set(states, PH_ACCOUNT_LIMITS, user, text.len > 1 ? text : PH_BYTES(""), err);
+    if (text.len > 1 || ph_account_state_get(states, PH_ACCOUNT_LIMITS, user, NULL, NULL)) {
+        return ph_account_state_set(states, PH_ACCOUNT_LIMITS, user, text.len > 1 ? text : PH_BYTES(""), err);
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 static bool is_in_networks(struct ph_bytes networks, const struct ph_address *peer, struct ph_arena *arena)
@@ -127,35 +121,30 @@ static bool is_in_networks(struct ph_bytes networks, const struct ph_address *pe
 
 static int check_role(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_role role;
-    ph_arena_init(&arena, 0);
     const bool has_role = ph_role_get(accounts, user, &arena, &role);
-    ph_arena_fini(&arena);
     return has_role ? PH_OK : ph_fail(err, PH_EDENIED, "the user is not an administrator");
 }
 
 int ph_access_check(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
                     const struct ph_address *peer, struct ph_error *err)
 {
-    int result = ph_user_check_active(accounts, user, err);
-    if (result == PH_OK && strcmp(protocol, PH_CONSOLE_PROTOCOL) == 0) {
-        result = check_role(accounts, user, err);
+    PH_TRY(ph_user_check_active(accounts, user, err));
+    if (strcmp(protocol, PH_CONSOLE_PROTOCOL) == 0) {
+        PH_TRY(check_role(accounts, user, err));
     }
     /* `user verify` logs in as "admin". */
-    if (result != PH_OK ||
-        !ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user, NULL, NULL) ||
+    if (!ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user, NULL, NULL) ||
         strcmp(protocol, "admin") == 0) {
-        return result;
+        return PH_OK;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_login_limits limits = ph_access_limits(accounts, user, &arena);
     if (limits.protocols.len > 0 && !ph_bytes_has_word(limits.protocols, ph_bytes_str(protocol))) {
-        result = ph_fail(err, PH_EDENIED, "the account may not use %s", protocol);
+        return ph_fail(err, PH_EDENIED, "the account may not use %s", protocol);
     } else if (limits.networks.len > 0 && peer != NULL && !is_in_networks(limits.networks, peer, &arena)) {
-        result = ph_fail(err, PH_EDENIED, "the account may not log in from this address");
+        return ph_fail(err, PH_EDENIED, "the account may not log in from this address");
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

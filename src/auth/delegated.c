@@ -12,6 +12,7 @@
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/tokens.h"
 #include "auth/credential/valid_after.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 void ph_auth_set_oidc(struct ph_auth *auth, struct ph_oidc *oidc)
@@ -66,9 +67,8 @@ static int classify(int result, struct ph_error *err)
 
 int ph_auth_check_account(struct ph_auth *auth, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes account = {0};
-    ph_arena_init(&arena, 0);
     int result = ph_user_for_login(auth->options.accounts, user, &arena, &account, err);
     if (result == PH_OK && !ph_bytes_eq(account, user)) {
         result = ph_fail(err, PH_EDENIED, "the account has a new name");
@@ -76,7 +76,6 @@ int ph_auth_check_account(struct ph_auth *auth, struct ph_bytes user, struct ph_
     if (result == PH_OK) {
         result = ph_user_check_active(auth->options.accounts, user, err);
     }
-    ph_arena_fini(&arena);
     return classify(result, err);
 }
 

@@ -6,6 +6,7 @@
 #include "account/identity.h"
 #include "auth/credential/tokens.h"
 #include "auth/support.h"
+#include "base/local.h"
 
 static const struct {
     const char *name;
@@ -57,9 +58,8 @@ int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct
                 struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
-    struct ph_buf value = PH_BUF(SIZE_MAX);
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
+    PH_LOCAL_BUF(value, SIZE_MAX);
     if (role != NULL) {
         ph_buf_printf(&value, "%s%s", role->name, role->grant.domains.len > 0 ? " " : "");
         ph_buf_bytes(&value, role->grant.domains);
@@ -67,15 +67,10 @@ int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct
     /* A grant that the former role does not cover is left from a race with another server, and must not come to life. */
     struct ph_role former;
     const bool had_role = ph_role_get(accounts, user, &arena, &former);
-    int result = ph_support_keep_covered(accounts, user, had_role ? &former : NULL, err);
-    result = result == PH_OK ? ph_support_keep_covered(accounts, user, role, err) : result;
-    if (result == PH_OK) {
-        result = ph_account_state_set(states, PH_RULE_ADMINISTRATOR, ph_identity_key(states, user, &arena),
-                                      ph_buf_view(&value), err);
-    }
-    ph_buf_fini(&value);
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_support_keep_covered(accounts, user, had_role ? &former : NULL, err));
+    PH_TRY(ph_support_keep_covered(accounts, user, role, err));
+    return ph_account_state_set(states, PH_RULE_ADMINISTRATOR, ph_identity_key(states, user, &arena),
+                                ph_buf_view(&value), err);
 }
 
 struct listing {
@@ -123,7 +118,7 @@ struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_a
 static int drop_domains(struct ph_accounts *accounts, struct ph_administrator *one, struct ph_bytes domains,
                         struct ph_error *err)
 {
-    struct ph_buf kept = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(kept, SIZE_MAX);
     for (struct ph_bytes rest = one->role.grant.domains; rest.len > 0;) {
         const struct ph_bytes word = ph_bytes_next_word(&rest);
         if (!ph_bytes_has_word(domains, word)) {
@@ -133,24 +128,18 @@ static int drop_domains(struct ph_accounts *accounts, struct ph_administrator *o
     }
     one->role.grant.domains = ph_buf_view(&kept);
     /* An empty list would mean all domains. */
-    const int result = ph_role_set(accounts, one->user, kept.len > 0 ? &one->role : NULL, err);
-    ph_buf_fini(&kept);
-    return result;
+    return ph_role_set(accounts, one->user, kept.len > 0 ? &one->role : NULL, err);
 }
 
 int ph_roles_forget_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
 {
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    for (struct ph_administrator *one = ph_roles_list(accounts, &arena); result == PH_OK && one != NULL;
-         one = one->next) {
+    PH_LOCAL_ARENA(arena);
+    for (struct ph_administrator *one = ph_roles_list(accounts, &arena); one != NULL; one = one->next) {
         if (ph_bytes_has_word(one->role.grant.domains, domain)) {
             const bool is_leaving = ph_bytes_eq(ph_grant_domain_of(one->user), domain);
-            result = drop_domains(accounts, one,
-                                  is_leaving ? ph_customer_domains(accounts, domain, &arena) : domain, err);
+            PH_TRY(drop_domains(accounts, one,
+                                is_leaving ? ph_customer_domains(accounts, domain, &arena) : domain, err));
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

@@ -4,6 +4,7 @@
 
 #include "account/identity.h"
 #include "auth/roles.h"
+#include "base/local.h"
 
 struct row {
     struct ph_bytes name;
@@ -71,33 +72,28 @@ static int drop(struct ph_account_states *states, const struct row *row, struct 
 int ph_support_check_role(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes administrator,
                           struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_role role;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
     if (ph_bytes_eq(user, administrator)) {
-        result = ph_fail(err, PH_EDENIED, "the administrator and the user are the same account");
+        return ph_fail(err, PH_EDENIED, "the administrator and the user are the same account");
     } else if (!ph_role_get(accounts, administrator, &arena, &role) || !ph_grant_covers(&role.grant, user)) {
-        result = ph_fail(err, PH_EDENIED, "%.90s has no role that covers %.90s",
-                         ph_arena_strdup(&arena, administrator), ph_arena_strdup(&arena, user));
+        return ph_fail(err, PH_EDENIED, "%.90s has no role that covers %.90s",
+                       ph_arena_strdup(&arena, administrator), ph_arena_strdup(&arena, user));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_support_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes administrator,
                      struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = find(ph_accounts_states(accounts), user, administrator, &arena) != NULL
-                     ? ph_support_check_role(accounts, user, administrator, err)
-                     : ph_fail(err, PH_EDENIED, "there is no support grant to log in as %.120s",
-                               ph_arena_strdup(&arena, user));
-    result = result == PH_OK ? ph_user_check_active(accounts, administrator, err) : result;
-    result = result == PH_OK ? ph_user_check_active(accounts, user, err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    PH_LOCAL_ARENA(arena);
+    if (find(ph_accounts_states(accounts), user, administrator, &arena) == NULL) {
+        return ph_fail(err, PH_EDENIED, "there is no support grant to log in as %.120s",
+                       ph_arena_strdup(&arena, user));
+    }
+    PH_TRY(ph_support_check_role(accounts, user, administrator, err));
+    PH_TRY(ph_user_check_active(accounts, administrator, err));
+    return ph_user_check_active(accounts, user, err);
 }
 
 struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph_bytes user,
@@ -125,74 +121,57 @@ struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph
 int ph_support_put(struct ph_accounts *accounts, const struct ph_support_grant *grant, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); result == PH_OK && row != NULL;
-         row = row->next) {
-        result = has_expired(states, row) ? drop(states, row, err) : PH_OK;
+    PH_LOCAL_ARENA(arena);
+    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); row != NULL; row = row->next) {
+        PH_TRY(has_expired(states, row) ? drop(states, row, err) : PH_OK);
     }
-    if (result == PH_OK) {
-        const char *name = ph_arena_printf(
-            &arena, "%s\t%s", ph_arena_strdup(&arena, ph_identity_key(states, grant->user, &arena)),
-            ph_arena_strdup(&arena, ph_identity_key(states, grant->administrator, &arena)));
-        const char *value = ph_arena_printf(&arena, "%llu %s", (unsigned long long)grant->until_ms,
-                                            ph_arena_strdup(&arena, grant->reason));
-        result = ph_account_state_set(states, PH_RULE_SUPPORT, ph_bytes_str(name), ph_bytes_str(value), err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    const char *name = ph_arena_printf(
+        &arena, "%s\t%s", ph_arena_strdup(&arena, ph_identity_key(states, grant->user, &arena)),
+        ph_arena_strdup(&arena, ph_identity_key(states, grant->administrator, &arena)));
+    const char *value = ph_arena_printf(&arena, "%llu %s", (unsigned long long)grant->until_ms,
+                                        ph_arena_strdup(&arena, grant->reason));
+    return ph_account_state_set(states, PH_RULE_SUPPORT, ph_bytes_str(name), ph_bytes_str(value), err);
 }
 
 int ph_support_revoke(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes administrator,
                       struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct row *row = find(states, user, administrator, &arena);
-    const int result = row != NULL
-                           ? drop(states, row, err)
-                           : ph_fail(err, PH_ENOTFOUND, "%.90s has no support grant for %.90s",
-                                     ph_arena_strdup(&arena, administrator), ph_arena_strdup(&arena, user));
-    ph_arena_fini(&arena);
-    return result;
+    if (row == NULL) {
+        return ph_fail(err, PH_ENOTFOUND, "%.90s has no support grant for %.90s",
+                       ph_arena_strdup(&arena, administrator), ph_arena_strdup(&arena, user));
+    }
+    return drop(states, row, err);
 }
 
 int ph_support_keep_covered(struct ph_accounts *accounts, struct ph_bytes administrator,
                             const struct ph_role *role, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_bytes key = ph_identity_key(states, administrator, &arena);
-    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); result == PH_OK && row != NULL;
-         row = row->next) {
+    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); row != NULL; row = row->next) {
         struct ph_bytes user = {0};
         if (ph_bytes_eq(row->administrator_key, key) &&
             (role == NULL || !ph_identity_find(states, row->user_key, &arena, &user) ||
              !ph_grant_covers(&role->grant, user))) {
-            result = drop(states, row, err);
+            PH_TRY(drop(states, row, err));
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_support_forget(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_bytes key = ph_identity_key(states, user, &arena);
-    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); result == PH_OK && row != NULL;
-         row = row->next) {
+    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); row != NULL; row = row->next) {
         if (ph_bytes_eq(row->user_key, key) || ph_bytes_eq(row->administrator_key, key)) {
-            result = drop(states, row, err);
+            PH_TRY(drop(states, row, err));
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

@@ -7,6 +7,7 @@
 #include "auth/auth-private.h"
 #include "auth/delegated.h"
 #include "auth/support.h"
+#include "base/local.h"
 
 void ph_auth_observe_support(struct ph_auth *auth, ph_support_observer *observer, void *ctx)
 {
@@ -29,12 +30,10 @@ bool ph_support_split_name(struct ph_bytes name, struct ph_bytes *out_user,
     if (star + 1 >= name.len || ph_bytes_find(ph_bytes_first(name, at), '"') < at) {
         return false;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes ignored;
-    ph_arena_init(&arena, 0);
     const bool is_split = ph_address_canonical(name, &arena, &ignored, NULL) != PH_OK &&
                           ph_address_canonical(ph_bytes_first(name, star), &arena, &ignored, NULL) == PH_OK;
-    ph_arena_fini(&arena);
     if (is_split) {
         *out_user = ph_bytes_first(name, star);
         *out_administrator = ph_bytes_from(name, star + 1);
@@ -51,8 +50,8 @@ int ph_auth_admit_support(struct ph_auth *auth, struct ph_support_login *login, 
         !ph_account_state_is_used(ph_accounts_states(accounts), PH_RULE_SUPPORT)) {
         return ph_fail(err, PH_EDENIED, "there is no support grant to log in as another user");
     }
-    int result = ph_auth_find_account(accounts, login->user, arena, &login->user, err);
-    result = result == PH_OK ? ph_support_check(accounts, login->user, login->administrator, err) : result;
-    result = result == PH_OK ? ph_access_check(accounts, login->user, login->protocol, NULL, err) : result;
-    return result == PH_OK ? auth->support_observer(auth->support_ctx, login, err) : result;
+    PH_TRY(ph_auth_find_account(accounts, login->user, arena, &login->user, err));
+    PH_TRY(ph_support_check(accounts, login->user, login->administrator, err));
+    PH_TRY(ph_access_check(accounts, login->user, login->protocol, NULL, err));
+    return auth->support_observer(auth->support_ctx, login, err);
 }

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "base/rfc3339.h"
@@ -230,7 +231,7 @@ static struct record parse(struct ph_bytes text)
 /* *OUT_RECORD is all zero if there is none. */
 static int read_record(struct ph_db *db, struct record *out_record, struct ph_error *err)
 {
-    struct ph_rows *rows = NULL;
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     struct ph_bytes text = {0};
     int result = ph_db_query(db, &rows, err, PH_STMT_TASK_PROGRESS_GET, ph_text_str(ROW));
     result = result == PH_OK ? ph_rows_next(rows, err) : result;
@@ -239,15 +240,13 @@ static int read_record(struct ph_db *db, struct record *out_record, struct ph_er
         (void)ph_row_bytes(rows, 1, &text);
         *out_record = parse(text);
     }
-    ph_rows_end(&rows);
     return result < 0 && result != PH_ECORRUPT ? result : PH_OK;
 }
 
 static int save(struct ph_date_guard *guard, const struct record *r, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const char *text = ph_arena_printf(
         &arena, "%lld %lld %lld %lld %lld %lld %lld %lld", (long long)r->trusted_ms, (long long)r->seen_ms,
@@ -255,12 +254,9 @@ static int save(struct ph_date_guard *guard, const struct record *r, struct ph_e
         (long long)r->wrong_to_ms, (long long)r->corrected_ms);
     ph_plan_add(&plan, PH_STAGE_TRUTH, PH_STMT_TASK_PROGRESS_PUT, ph_text_str(ROW), ph_blob(PH_BYTES("")),
                 ph_text_str(text), ph_time_ms(r->trusted_ms));
-    const int result = ph_db_apply(guard->db, &plan, err);
-    ph_arena_fini(&arena);
-    if (result == PH_OK) {
-        guard->saved = *r;
-    }
-    return result;
+    PH_TRY(ph_db_apply(guard->db, &plan, err));
+    guard->saved = *r;
+    return PH_OK;
 }
 
 /* Ends a wait if another server has stored a trusted date that agrees with the clock. */
@@ -283,10 +279,7 @@ static int save_if_due(struct ph_date_guard *guard, bool is_last, struct ph_erro
 {
     struct record record = current_record(guard);
     if (state_of(&record) != PH_DATE_TRUSTED && !ph_db_traits(guard->db)->is_local) {
-        const int result = follow_other_servers(guard, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(follow_other_servers(guard, err));
         record = current_record(guard);
     }
     const enum ph_date_state state = state_of(&record);
@@ -416,14 +409,11 @@ int ph_trusted_date_confirm(struct ph_db *db, struct ph_error *err)
 int ph_trusted_date_load(struct ph_db *db, const struct ph_clock *clock, struct ph_error *err)
 {
     struct record stored;
-    int result = read_record(db, &stored, err);
+    PH_TRY(read_record(db, &stored, err));
     struct record record = stored;
-    if (result == PH_OK && stored.seen_ms == 0 && db->engine->last_activity != NULL) {
-        result = db->engine->last_activity(db, ph_real_ms(clock) + TOLERANCE_MS, &record.seen_ms, err);
+    if (stored.seen_ms == 0 && db->engine->last_activity != NULL) {
+        PH_TRY(db->engine->last_activity(db, ph_real_ms(clock) + TOLERANCE_MS, &record.seen_ms, err));
         record.trusted_ms = record.seen_ms;
-    }
-    if (result != PH_OK) {
-        return result;
     }
     struct ph_date_guard *guard = ph_alloc(sizeof *guard);
     *guard = (struct ph_date_guard){.db = db,

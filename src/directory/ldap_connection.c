@@ -16,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/path_error.h"
 
 enum { ENTRIES_MAX = 1000, PAGE_ENTRIES = 500, MESSAGE_BYTES_MAX = 32 * 1024 * 1024 };
@@ -217,10 +218,7 @@ int ph_ldap_secure(const struct ph_ldap_options *options, const char *url,
     if (!is_ldaps(url) && !options->has_starttls) {
         return PH_OK;
     }
-    const int result = configure_tls(options, connection->handle, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(configure_tls(options, connection->handle, err));
     const int code = is_ldaps(url) ? ldap_install_tls(connection->handle)
                                    : ldap_start_tls_s(connection->handle, NULL, NULL);
     if (code == LDAP_SUCCESS) {

@@ -9,6 +9,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "directory/oidc-private.h"
 
@@ -48,14 +49,11 @@ static void copy_options(struct ph_oidc *oidc, const struct ph_oidc_options *opt
 
 static struct ph_bytes make_error_challenge(struct ph_oidc *oidc)
 {
-    json_t *object = json_pack("{s:s, s:s, s:s*, s:s}", "status", "invalid_token", "schemes", "bearer",
-                               "scope", oidc->options.scope[0] != '\0' ? oidc->options.scope : NULL,
-                               "openid-configuration", ph_oidc_provider_discovery_url(oidc->provider));
-    char *text = json_dumps(object, JSON_COMPACT);
-    const struct ph_bytes challenge = ph_arena_bytes(&oidc->arena, ph_bytes_str(text));
-    free(text);
-    json_decref(object);
-    return challenge;
+    json_auto_t *object = json_pack("{s:s, s:s, s:s*, s:s}", "status", "invalid_token", "schemes", "bearer",
+                                    "scope", oidc->options.scope[0] != '\0' ? oidc->options.scope : NULL,
+                                    "openid-configuration", ph_oidc_provider_discovery_url(oidc->provider));
+    PH_LOCAL_HEAP char *text = json_dumps(object, JSON_COMPACT);
+    return ph_arena_bytes(&oidc->arena, ph_bytes_str(text));
 }
 
 int ph_oidc_new(const struct ph_oidc_options *options, struct ph_oidc **out_oidc, struct ph_error *err)
@@ -127,10 +125,9 @@ int ph_oidc_check_signature(struct ph_oidc *oidc, const struct ph_jwt *jwt, stru
 {
     unsigned version = 0;
     for (unsigned attempt = 0; attempt < 2; attempt++) {
-        json_t *keys = NULL;
+        json_auto_t *keys = NULL;
         const int result = ph_oidc_provider_keys(oidc->provider, &version, &keys, err);
         const bool is_signed = result == PH_OK && ph_jwt_is_signed_by(jwt, keys);
-        json_decref(keys);
         if (is_signed) {
             return PH_OK;
         }
@@ -143,11 +140,11 @@ int ph_oidc_check_signature(struct ph_oidc *oidc, const struct ph_jwt *jwt, stru
 
 static int introspect(struct ph_oidc *oidc, struct ph_bytes token, json_t **out_claims, struct ph_error *err)
 {
-    const int result = ph_oidc_provider_introspect(oidc->provider, token, out_claims, err);
-    return result == PH_OK && !json_is_true(json_object_get(*out_claims, "active"))
+    PH_TRY(ph_oidc_provider_introspect(oidc->provider, token, out_claims, err));
+    return !json_is_true(json_object_get(*out_claims, "active"))
                ? ph_fail(err, PH_EDENIED,
                          "the provider reports that the token is unknown, expired or revoked")
-               : result;
+               : PH_OK;
 }
 
 int ph_oidc_read_user(const struct ph_oidc *oidc, const json_t *claims, struct ph_oidc_verdict *out_verdict,
@@ -158,10 +155,7 @@ int ph_oidc_read_user(const struct ph_oidc *oidc, const json_t *claims, struct p
         (struct ph_oidc_verdict){.issuer = ph_bytes_str(oidc->options.issuer),
                                  .subject = ph_claim_text(claims, "sub"),
                                  .issued_seconds = issued > 0 && issued < 1e15 ? (int64_t)issued : 0};
-    const int result = ph_claims_user(&oidc->rules, claims, &out_verdict->name, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_claims_user(&oidc->rules, claims, &out_verdict->name, err));
     if (out_verdict->name.len > NAME_BYTES_MAX) {
         return ph_fail(err, PH_EDENIED, "the token's user name is longer than %d bytes", NAME_BYTES_MAX);
     }
@@ -173,56 +167,45 @@ int ph_oidc_read_user(const struct ph_oidc *oidc, const json_t *claims, struct p
 static int take_name(struct ph_oidc *oidc, const json_t *claims, struct verified *out, struct ph_error *err)
 {
     struct ph_oidc_verdict user;
-    const int result = ph_oidc_read_user(oidc, claims, &user, err);
-    if (result == PH_OK) {
-        (void)snprintf(out->subject, sizeof out->subject, "%.*s", (int)user.subject.len,
-                       (const char *)user.subject.ptr);
-        out->issued_seconds = user.issued_seconds;
-        memcpy(out->name, user.name.ptr, user.name.len);
-        out->name_len = user.name.len;
-    }
-    return result;
+    PH_TRY(ph_oidc_read_user(oidc, claims, &user, err));
+    (void)snprintf(out->subject, sizeof out->subject, "%.*s", (int)user.subject.len,
+                   (const char *)user.subject.ptr);
+    out->issued_seconds = user.issued_seconds;
+    memcpy(out->name, user.name.ptr, user.name.len);
+    out->name_len = user.name.len;
+    return PH_OK;
 }
 
 /* Returns PH_OK without a name for an expired token, which the caller refuses. */
 static int verify_jwt(struct ph_oidc *oidc, struct ph_bytes token, const struct ph_jwt *jwt,
                       struct verified *out, struct ph_error *err)
 {
-    json_t *response = NULL;
+    json_auto_t *response = NULL;
     /* The claims come first, so that tokens of other providers cause no request. */
     int result = ph_claims_check(&oidc->rules, jwt->claims, false, ph_oidc_now_seconds(oidc), err);
     if (result == PH_OK) {
         result = ph_oidc_check_signature(oidc, jwt, err);
     }
     out->expiry_seconds = ph_claims_expiry(jwt->claims);
-    if (result != PH_OK || out->expiry_seconds <= ph_oidc_now_seconds(oidc)) {
-        return result;
+    PH_TRY(result);
+    if (out->expiry_seconds <= ph_oidc_now_seconds(oidc)) {
+        return PH_OK;
     }
     if (oidc->options.client_id[0] != '\0' && oidc->options.introspects_jwt) {
-        result = introspect(oidc, token, &response, err);
+        PH_TRY(introspect(oidc, token, &response, err));
     }
-    if (result == PH_OK) {
-        const bool has_name = json_object_get(jwt->claims, oidc->rules.user_claim) != NULL;
-        result = take_name(oidc, has_name || response == NULL ? jwt->claims : response, out, err);
-    }
-    json_decref(response);
-    return result;
+    const bool has_name = json_object_get(jwt->claims, oidc->rules.user_claim) != NULL;
+    return take_name(oidc, has_name || response == NULL ? jwt->claims : response, out, err);
 }
 
 static int verify_opaque(struct ph_oidc *oidc, struct ph_bytes token, struct verified *out,
                          struct ph_error *err)
 {
-    json_t *claims = NULL;
-    int result = introspect(oidc, token, &claims, err);
-    if (result == PH_OK) {
-        result = ph_claims_check(&oidc->rules, claims, true, ph_oidc_now_seconds(oidc), err);
-    }
-    if (result == PH_OK) {
-        out->expiry_seconds = ph_claims_expiry(claims);
-        result = take_name(oidc, claims, out, err);
-    }
-    json_decref(claims);
-    return result;
+    json_auto_t *claims = NULL;
+    PH_TRY(introspect(oidc, token, &claims, err));
+    PH_TRY(ph_claims_check(&oidc->rules, claims, true, ph_oidc_now_seconds(oidc), err));
+    out->expiry_seconds = ph_claims_expiry(claims);
+    return take_name(oidc, claims, out, err);
 }
 
 static int verify(struct ph_oidc *oidc, struct ph_bytes token, struct verified *out, struct ph_error *err)

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/buf.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "directory/jwt.h"
@@ -372,11 +373,9 @@ static int refetch_keys(struct ph_oidc_provider *provider, struct ph_error *err)
     if (used_us - now > (REFETCH_BURST - 1) * retry_pause_us(provider)) {
         return ph_fail(err, PH_ENOTFOUND, "the keys were fetched recently");
     }
-    const int result = fetch_keys(provider, err);
-    if (result == PH_OK) {
-        provider->refetch_us = used_us + retry_pause_us(provider);
-    }
-    return result;
+    PH_TRY(fetch_keys(provider, err));
+    provider->refetch_us = used_us + retry_pause_us(provider);
+    return PH_OK;
 }
 
 int ph_oidc_provider_keys(struct ph_oidc_provider *provider, unsigned *version, json_t **out_keys,
@@ -403,24 +402,19 @@ int ph_oidc_provider_keys(struct ph_oidc_provider *provider, unsigned *version, 
 static int ask(struct ph_oidc_provider *provider, const char *configured, const char *member,
                const struct query *query, json_t **out_response, struct ph_error *err)
 {
-    char *url = NULL;
+    PH_LOCAL_HEAP char *url = NULL;
     *out_response = NULL;
-    int result = find_endpoint(provider, configured, member, false, &url, err);
-    if (result == PH_OK) {
-        result = request(provider, url, query, out_response, err);
-    }
-    if (result == PH_OK) {
-        ph_problem_clear(provider->options->log, PH_PROBLEM_OIDC, NULL);
-    }
-    free(url);
-    return result;
+    PH_TRY(find_endpoint(provider, configured, member, false, &url, err));
+    PH_TRY(request(provider, url, query, out_response, err));
+    ph_problem_clear(provider->options->log, PH_PROBLEM_OIDC, NULL);
+    return PH_OK;
 }
 
 int ph_oidc_provider_introspect(struct ph_oidc_provider *provider, struct ph_bytes token,
                                 json_t **out_response, struct ph_error *err)
 {
     const struct ph_oidc_options *options = provider->options;
-    struct ph_buf form = PH_BUF(3 * token.len + 64);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf form = PH_BUF(3 * token.len + 64);
     (void)ph_buf_reserve(&form, 3 * token.len + 63); /* growing would leave copies of the token */
     ph_buf_str(&form, "token_type_hint=access_token&token=");
     ph_uri_encode(token, &form);
@@ -428,10 +422,7 @@ int ph_oidc_provider_introspect(struct ph_oidc_provider *provider, struct ph_byt
                                 .client_id = options->client_id,
                                 .client_secret = options->client_secret,
                                 .client_keys = "oidc.client_id and oidc.client_secret_file"};
-    const int result =
-        ask(provider, options->introspection_url, "introspection_endpoint", &query, out_response, err);
-    ph_buf_wipe(&form);
-    return result;
+    return ask(provider, options->introspection_url, "introspection_endpoint", &query, out_response, err);
 }
 
 int ph_oidc_provider_authorization_url(struct ph_oidc_provider *provider, char **out_url,

@@ -8,6 +8,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "directory/oidc-private.h"
 #include "http/uri.h"
 
@@ -61,30 +62,26 @@ int ph_oidc_sign_in_begin(struct ph_oidc *oidc, enum ph_oidc_page page, struct p
                           struct ph_oidc_start *out_start, struct ph_error *err)
 {
     const struct ph_oidc_options *options = &oidc->options;
-    char *endpoint = NULL;
-    const int result = ph_oidc_provider_authorization_url(oidc->provider, &endpoint, err);
-    if (result == PH_OK) {
-        uint8_t random[SECRET_BYTES];
-        struct ph_buf url = PH_BUF(SIZE_MAX);
-        randombytes_buf(random, sizeof random);
-        out_start->flow = ph_arena_printf(
-            arena, "%lld.%s", (long long)ph_oidc_now_seconds(oidc) + FLOW_SECONDS, encode(random, arena));
-        const struct flow flow = derive(ph_oidc_page_url(oidc, page), out_start->flow, arena);
-        const char *scope = ph_arena_printf(arena, "openid%s%s", options->sign_in_scope[0] == '\0' ? "" : " ",
-                                            options->sign_in_scope);
-        ph_buf_printf(&url, "%s%cresponse_type=code", endpoint, strchr(endpoint, '?') == NULL ? '?' : '&');
-        add_parameter(&url, "client_id", options->sign_in_client_id);
-        add_parameter(&url, "redirect_uri", flow.page_url);
-        add_parameter(&url, "scope", scope);
-        add_parameter(&url, "state", flow.state);
-        add_parameter(&url, "nonce", flow.nonce);
-        add_parameter(&url, "code_challenge", hash_of(flow.verifier, arena));
-        add_parameter(&url, "code_challenge_method", "S256");
-        out_start->url = ph_arena_strdup(arena, ph_buf_view(&url));
-        ph_buf_fini(&url);
-    }
-    free(endpoint);
-    return result;
+    PH_LOCAL_HEAP char *endpoint = NULL;
+    PH_TRY(ph_oidc_provider_authorization_url(oidc->provider, &endpoint, err));
+    uint8_t random[SECRET_BYTES];
+    PH_LOCAL_BUF(url, SIZE_MAX);
+    randombytes_buf(random, sizeof random);
+    out_start->flow = ph_arena_printf(arena, "%lld.%s", (long long)ph_oidc_now_seconds(oidc) + FLOW_SECONDS,
+                                      encode(random, arena));
+    const struct flow flow = derive(ph_oidc_page_url(oidc, page), out_start->flow, arena);
+    const char *scope = ph_arena_printf(arena, "openid%s%s", options->sign_in_scope[0] == '\0' ? "" : " ",
+                                        options->sign_in_scope);
+    ph_buf_printf(&url, "%s%cresponse_type=code", endpoint, strchr(endpoint, '?') == NULL ? '?' : '&');
+    add_parameter(&url, "client_id", options->sign_in_client_id);
+    add_parameter(&url, "redirect_uri", flow.page_url);
+    add_parameter(&url, "scope", scope);
+    add_parameter(&url, "state", flow.state);
+    add_parameter(&url, "nonce", flow.nonce);
+    add_parameter(&url, "code_challenge", hash_of(flow.verifier, arena));
+    add_parameter(&url, "code_challenge_method", "S256");
+    out_start->url = ph_arena_strdup(arena, ph_buf_view(&url));
+    return PH_OK;
 }
 
 static int check_callback(const struct ph_oidc *oidc, const struct ph_oidc_callback *callback,
@@ -133,20 +130,17 @@ static int redeem(struct ph_oidc *oidc, const struct flow *flow, const char *cod
 /* A provider may give the claims of a scope only at its UserInfo endpoint (OpenID Connect Core section 5.4). */
 static int add_user_info(struct ph_oidc *oidc, struct ph_bytes token, json_t *claims, struct ph_error *err)
 {
-    json_t *info = NULL;
+    json_auto_t *info = NULL;
     if (token.len == 0 || token.len > PH_JWT_MAX || !ph_oidc_is_printable(token)) {
         return ph_fail(err, PH_EDENIED, "the provider gave no usable access token");
     }
-    int result = ph_oidc_provider_user_info(oidc->provider, (const char *)token.ptr, &info, err);
-    if (result == PH_OK && !ph_bytes_eq(ph_claim_text(info, "sub"), ph_claim_text(claims, "sub"))) {
-        result = ph_fail(err, PH_EDENIED, "the provider's user information is about another subject");
+    PH_TRY(ph_oidc_provider_user_info(oidc->provider, (const char *)token.ptr, &info, err));
+    if (!ph_bytes_eq(ph_claim_text(info, "sub"), ph_claim_text(claims, "sub"))) {
+        return ph_fail(err, PH_EDENIED, "the provider's user information is about another subject");
     }
-    if (result == PH_OK) {
-        json_object_del(claims, "email_verified"); /* it must come with the address that it is about */
-        json_object_update_missing(claims, info);
-    }
-    json_decref(info);
-    return result;
+    json_object_del(claims, "email_verified"); /* it must come with the address that it is about */
+    json_object_update_missing(claims, info);
+    return PH_OK;
 }
 
 static int verify(struct ph_oidc *oidc, const struct flow *flow, const json_t *tokens, struct ph_jwt *out_jwt,
@@ -156,12 +150,12 @@ static int verify(struct ph_oidc *oidc, const struct flow *flow, const json_t *t
     if (ph_jwt_parse(ph_claim_text(tokens, "id_token"), out_jwt, err) != PH_OK) {
         return ph_fail(err, PH_EDENIED, "the provider gave no ID token with an RS, PS or ES signature");
     }
-    int result = ph_claims_check_id_token(options->issuer, options->sign_in_client_id, flow->nonce,
-                                          out_jwt->claims, ph_oidc_now_seconds(oidc), err);
-    result = result == PH_OK ? ph_oidc_check_signature(oidc, out_jwt, err) : result;
-    return result == PH_OK && json_object_get(out_jwt->claims, options->user_claim) == NULL
+    PH_TRY(ph_claims_check_id_token(options->issuer, options->sign_in_client_id, flow->nonce, out_jwt->claims,
+                                    ph_oidc_now_seconds(oidc), err));
+    PH_TRY(ph_oidc_check_signature(oidc, out_jwt, err));
+    return json_object_get(out_jwt->claims, options->user_claim) == NULL
                ? add_user_info(oidc, ph_claim_text(tokens, "access_token"), out_jwt->claims, err)
-               : result;
+               : PH_OK;
 }
 
 int ph_oidc_sign_in_finish(struct ph_oidc *oidc, const struct ph_oidc_callback *callback,

@@ -15,6 +15,7 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/thread.h"
@@ -502,11 +503,8 @@ static int start(struct unbound *unbound, const struct ph_resolver_options *opti
     if (unbound->wake_fd < 0) {
         return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot start the DNS resolver");
     }
-    int result = options->dnssec == PH_DNSSEC_OFF ? PH_OK : prepare_validation(unbound, options, err);
-    result = result == PH_OK ? open_servers(unbound, options, err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(options->dnssec == PH_DNSSEC_OFF ? PH_OK : prepare_validation(unbound, options, err));
+    PH_TRY(open_servers(unbound, options, err));
     return ph_thread_start(&unbound->thread, "ph-dns", run, unbound, err);
 }
 

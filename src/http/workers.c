@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -38,12 +39,10 @@ static void work(void *ctx);
 static int add_thread(struct ph_http_workers *workers, struct ph_error *err)
 {
     struct ph_thread thread = {.stack_bytes = STACK_BYTES};
-    const int result = ph_thread_start(&thread, workers->name, work, workers, err);
-    if (result == PH_OK) {
-        workers->threads++;
-        workers->is_starting = true;
-    }
-    return result;
+    PH_TRY(ph_thread_start(&thread, workers->name, work, workers, err));
+    workers->threads++;
+    workers->is_starting = true;
+    return PH_OK;
 }
 
 /* Starts one thread at a time, which then starts the next: a burst of short jobs needs few threads. Locked. */

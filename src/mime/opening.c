@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/scan.h"
 #include "base/text/small_file.h"
@@ -107,11 +108,9 @@ static int write_to_spool(void *ctx, struct ph_bytes lines, struct ph_error *err
 
 int ph_message_open_in_place(struct ph_spool *content, struct ph_error *err)
 {
-    struct ph_spool bytes = *content;
+    PH_LOCAL(ph_spool_fini) struct ph_spool bytes = *content;
     ph_spool_init(content, bytes.directory, bytes.memory_max, bytes.size_max);
-    const int result = ph_message_open_spool(&bytes, 0, PH_OPEN_TO_READ, write_to_spool, content, err);
-    ph_spool_fini(&bytes);
-    return result;
+    return ph_message_open_spool(&bytes, 0, PH_OPEN_TO_READ, write_to_spool, content, err);
 }
 
 void ph_message_open_bytes(struct ph_bytes bytes, struct ph_buf *out)

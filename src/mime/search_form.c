@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <unictype.h>
 
+#include "base/local.h"
 #include "base/text/idna.h"
 #include "base/utf8.h"
 #include "mime/encoded_word.h"
@@ -238,8 +239,7 @@ static bool is_in_address(uint8_t c)
 
 static void put_other_spellings(struct ph_bytes text, struct ph_buf *out)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     size_t at = ph_bytes_find(text, '@');
     for (unsigned count = 0; at < text.len && count < DOMAINS_MAX;) {
         size_t start = at;
@@ -263,7 +263,6 @@ static void put_other_spellings(struct ph_bytes text, struct ph_buf *out)
         }
         at = end + ph_bytes_find(ph_bytes_from(text, end), '@');
     }
-    ph_arena_fini(&arena);
 }
 
 void ph_search_form_field(struct ph_bytes field, struct ph_buf *scratch, struct ph_buf *out)

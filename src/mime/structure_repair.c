@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Repairs are made when a structure is read, so they also apply to messages that an earlier release stored. */
+#include "base/local.h"
 #include "mime/raw_text.h"
 #include "mime/structure.h"
 #include "mime/transfer.h"
@@ -54,9 +55,7 @@ void ph_structure_repair(struct ph_part *part, struct ph_arena *arena)
 int ph_structure_load(struct ph_bytes octets, struct ph_arena *arena, struct ph_part **out_root,
                       struct ph_error *err)
 {
-    const int result = ph_structure_decode(octets, arena, out_root, err);
-    if (result == PH_OK) {
-        ph_structure_repair(*out_root, arena);
-    }
-    return result;
+    PH_TRY(ph_structure_decode(octets, arena, out_root, err));
+    ph_structure_repair(*out_root, arena);
+    return PH_OK;
 }

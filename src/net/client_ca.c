@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "net/form.h"
 #include "net/x509_file.h"
@@ -385,11 +386,9 @@ void ph_certificate_names_log(struct ph_log_line *line, const struct ph_certific
 void ph_client_certificate_log(struct ph_log_line *line, const X509 *leaf, const struct ph_error *failure)
 {
     struct ph_certificate_names names = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     if (leaf != NULL) {
         ph_certificate_names_of(leaf, &arena, &names);
     }
     ph_certificate_names_log(line, &names, failure);
-    ph_arena_fini(&arena);
 }

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/buf.h"
+#include "base/local.h"
 
 enum { LIST_BYTES_MAX = 4096 };
 
@@ -166,16 +167,14 @@ static bool apply_suites(const struct ph_tls_profile *profile, SSL_CTX *context)
 
 bool ph_tls_profile_apply(const struct ph_tls_profile *profile, SSL_CTX *context)
 {
-    struct ph_buf curves = PH_BUF(LIST_BYTES_MAX);
+    PH_LOCAL_BUF(curves, LIST_BYTES_MAX);
     for (unsigned i = 0; i < profile->curve_count; i++) {
         add_name(&curves, profile->curves[i]);
     }
     (void)ph_buf_cstr(&curves);
-    const bool is_applied =
-        SSL_CTX_set_min_proto_version(context, profile->lacks_tls12 ? TLS1_3_VERSION : TLS1_2_VERSION) == 1 &&
-        (!profile->lacks_tls13 || SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION) == 1) &&
-        (profile->suite_count == 0 || apply_suites(profile, context)) &&
-        (curves.len == 0 || SSL_CTX_set1_groups_list(context, curves.ptr) == 1);
-    ph_buf_fini(&curves);
-    return is_applied;
+    return SSL_CTX_set_min_proto_version(context, profile->lacks_tls12 ? TLS1_3_VERSION : TLS1_2_VERSION) ==
+               1 &&
+           (!profile->lacks_tls13 || SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION) == 1) &&
+           (profile->suite_count == 0 || apply_suites(profile, context)) &&
+           (curves.len == 0 || SSL_CTX_set1_groups_list(context, curves.ptr) == 1);
 }

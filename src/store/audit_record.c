@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/optional.h"
 #include "db/statement_ids.h"
@@ -47,15 +48,12 @@ int ph_store_audit_put(struct ph_db *db, const struct ph_uuid *id, const char *r
                        struct ph_error *err)
 {
     const int64_t ttl = (int64_t)days * DAY_SECONDS;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_audit_add(&plan, id, ph_bytes_str(record), ttl);
     ph_store_audit_prune(&plan, ph_trusted_us(db, ph_uuid_unix_us(id)), days);
-    const int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }
 
 /* Passes on the page of BUCKET that precedes *CURSOR, and moves the cursor to its last row. */
@@ -94,11 +92,10 @@ static int walk_bucket(struct ph_db *db, const struct ph_audit_walk *walk, int64
 {
     struct ph_uuid cursor = walk->before;
     unsigned count = PAGE_ROWS;
-    int result = PH_OK;
-    while (result == PH_OK && count == PAGE_ROWS) {
-        result = walk_page(db, walk, bucket, &cursor, &count, err);
+    while (count == PAGE_ROWS) {
+        PH_TRY(walk_page(db, walk, bucket, &cursor, &count, err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int walk_period(struct ph_db *db, const struct ph_audit_walk *walk, int64_t period,

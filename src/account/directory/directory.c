@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "account/address.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { LOGINS_QUEUE_MAX = 1000 };
@@ -82,15 +83,15 @@ static int sync_if_owner(const struct ph_directory_lookup *lookup, const struct 
 {
     struct ph_stored_account account = {0};
     struct answer owner = {.user = *user};
-    int result = ph_directory_stored(lookup, user->address, &account);
-    if (result == PH_OK && !ph_bytes_eq(account.id, user->id)) {
-        result = ph_directory_find_address(lookup, user->address, &owner.user, &owner.targets);
+    PH_TRY(ph_directory_stored(lookup, user->address, &account));
+    if (!ph_bytes_eq(account.id, user->id)) {
+        PH_TRY(ph_directory_find_address(lookup, user->address, &owner.user, &owner.targets));
     }
-    if (result == PH_OK && !ph_bytes_eq(owner.user.id, user->id)) {
+    if (!ph_bytes_eq(owner.user.id, user->id)) {
         return ph_fail(lookup->err, PH_ENOTFOUND, "another directory entry has the address %.120s",
                        ph_arena_strdup(lookup->arena, user->address));
     }
-    return result == PH_OK ? ph_directory_sync(lookup, user) : result;
+    return ph_directory_sync(lookup, user);
 }
 
 /* No entry has the address NAME. If an account has it, its entry may have a new one, which the account and its mappings then get. */
@@ -116,25 +117,23 @@ static int find(const struct ph_directory_lookup *lookup, enum ph_name_kind kind
     struct ph_bytes value = {0};
     if (get_cached(lookup, kind, name, &value)) {
         *out_answer = decode(value);
-        const int result = user->id.len == 0 ? PH_OK : ph_directory_stored(lookup, user->address, &account);
-        if (result != PH_OK || ph_bytes_eq(account.id, user->id)) {
-            return result;
+        PH_TRY(user->id.len == 0 ? PH_OK : ph_directory_stored(lookup, user->address, &account));
+        if (ph_bytes_eq(account.id, user->id)) {
+            return PH_OK;
         }
         ph_name_cache_drop(lookup->directory->found, kind, key_of(lookup, name));
     }
     *out_answer = (struct answer){0};
-    int result = kind == PH_NAME_LOGIN ? ph_directory_find_login(lookup, name, user)
-                                       : ph_directory_find_address(lookup, name, user, &out_answer->targets);
-    if (result == PH_OK && user->id.len == 0) {
-        result = follow_account(lookup, name);
-    } else if (result == PH_OK) {
-        result =
-            ph_bytes_eq(user->address, name) ? ph_directory_sync(lookup, user) : sync_if_owner(lookup, user);
+    PH_TRY(kind == PH_NAME_LOGIN ? ph_directory_find_login(lookup, name, user)
+                                 : ph_directory_find_address(lookup, name, user, &out_answer->targets));
+    if (user->id.len == 0) {
+        PH_TRY(follow_account(lookup, name));
+    } else {
+        PH_TRY(ph_bytes_eq(user->address, name) ? ph_directory_sync(lookup, user)
+                                                : sync_if_owner(lookup, user));
     }
-    if (result == PH_OK) {
-        put_cached(lookup, kind, name, encode(out_answer, lookup->arena));
-    }
-    return result;
+    put_cached(lookup, kind, name, encode(out_answer, lookup->arena));
+    return PH_OK;
 }
 
 /* ---- Precedence ---- */
@@ -175,11 +174,11 @@ static int check_user(const struct ph_directory_lookup *lookup, struct ph_bytes 
 {
     struct ph_stored_account account = {0};
     struct answer answer = {0};
-    int result = ph_directory_stored(lookup, address, &account);
-    if (result != PH_OK || account.kind == PH_LOCAL_ACCOUNT) {
-        return result;
+    PH_TRY(ph_directory_stored(lookup, address, &account));
+    if (account.kind == PH_LOCAL_ACCOUNT) {
+        return PH_OK;
     }
-    result = check_served(lookup, address);
+    int result = check_served(lookup, address);
     if (result == PH_OK) {
         result = find(lookup, PH_NAME_USER, address, &answer);
     }
@@ -195,11 +194,8 @@ int ph_user_check_current(struct ph_accounts *accounts, struct ph_bytes address,
     if (accounts->directory == NULL) {
         return ph_user_check(accounts, address, err);
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const int result = check_user(&(struct ph_directory_lookup){accounts->directory, &arena, err}, address);
-    ph_arena_fini(&arena);
-    return result;
+    PH_LOCAL_ARENA(arena);
+    return check_user(&(struct ph_directory_lookup){accounts->directory, &arena, err}, address);
 }
 
 int ph_directory_targets(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena,
@@ -238,14 +234,11 @@ int ph_directory_login(const struct ph_directory_lookup *lookup, struct ph_bytes
     struct ph_stored_account account = {0};
     struct answer answer = {0};
     *out_user = (struct ph_directory_user){0};
-    int result = ph_directory_stored(lookup, name, &account);
-    if (result != PH_OK || account.kind == PH_LOCAL_ACCOUNT) {
-        return result;
+    PH_TRY(ph_directory_stored(lookup, name, &account));
+    if (account.kind == PH_LOCAL_ACCOUNT) {
+        return PH_OK;
     }
-    result = find(lookup, PH_NAME_LOGIN, name, &answer);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(find(lookup, PH_NAME_LOGIN, name, &answer));
     if (answer.user.is_disabled || (answer.user.id.len == 0 && account.kind == PH_DIRECTORY_ACCOUNT)) {
         return ph_fail(lookup->err, PH_ENOTFOUND, "the user is %s the directory",
                        answer.user.is_disabled ? "disabled in" : "no longer in");
@@ -298,12 +291,10 @@ int ph_user_for_login(struct ph_accounts *accounts, struct ph_bytes name, struct
 int ph_user_is_in_directory(struct ph_accounts *accounts, struct ph_bytes user, bool *out_is_in_directory,
                             struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};
-    ph_arena_init(&arena, 0);
     const int result = ph_store_user_get(accounts->db, user, &arena, &row, err);
     *out_is_in_directory = accounts->directory != NULL && ph_bytes_eq(row.alg, PH_DIRECTORY_ALG);
-    ph_arena_fini(&arena);
     return result;
 }
 

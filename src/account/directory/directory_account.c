@@ -9,6 +9,7 @@
 #include "account/account_state.h"
 #include "account/address.h"
 #include "account/directory/directory-private.h"
+#include "base/local.h"
 #include "directory/ldap_value.h"
 #include "net/pool.h"
 #include "store/account/directory_link.h"
@@ -88,11 +89,9 @@ static int rename_account(const struct ph_directory_lookup *lookup, const char *
                           struct ph_bytes to, struct ph_bytes id)
 {
     const struct ph_directory_hooks *hooks = &lookup->directory->hooks;
-    const int result = hooks->rename(hooks->ctx, from, to, lookup->err);
-    if (result == PH_OK) {
-        log_change(lookup, action, to, from, id);
-    }
-    return result;
+    PH_TRY(hooks->rename(hooks->ctx, from, to, lookup->err));
+    log_change(lookup, action, to, from, id);
+    return PH_OK;
 }
 
 /* Gives USER an account at their address, which is free. LINKED is where their account was last seen. */
@@ -102,20 +101,17 @@ static int provide_account(const struct ph_directory_lookup *lookup, const struc
     for (unsigned i = 0; linked.len > 0 && i < 2; i++) {
         const struct ph_bytes name = i == 0 ? linked : retired_name(linked, user->id, lookup->arena);
         struct ph_stored_account account;
-        const int result = read_account(lookup, name, &account);
-        if (result != PH_OK || ph_bytes_eq(account.id, user->id)) {
-            return result == PH_OK ? rename_account(lookup, "renamed", name, user->address, user->id)
-                                   : result;
+        PH_TRY(read_account(lookup, name, &account));
+        if (ph_bytes_eq(account.id, user->id)) {
+            return rename_account(lookup, "renamed", name, user->address, user->id);
         }
     }
     const struct ph_user_row row = {.name = user->address, .password = user->id, .alg = PH_DIRECTORY_ALG};
     const struct ph_directory_hooks *hooks = &lookup->directory->hooks;
-    int result = hooks->prepare_name(hooks->ctx, user->address, lookup->err);
-    result = result == PH_OK ? ph_user_add_row(lookup->directory->accounts, &row, lookup->err) : result;
-    if (result == PH_OK) {
-        log_change(lookup, "created", user->address, PH_BYTES(""), user->id);
-    }
-    return result;
+    PH_TRY(hooks->prepare_name(hooks->ctx, user->address, lookup->err));
+    PH_TRY(ph_user_add_row(lookup->directory->accounts, &row, lookup->err));
+    log_change(lookup, "created", user->address, PH_BYTES(""), user->id);
+    return PH_OK;
 }
 
 static int put_link(const struct ph_directory_lookup *lookup, struct ph_bytes id, struct ph_bytes name)
@@ -130,23 +126,22 @@ static int put_link(const struct ph_directory_lookup *lookup, struct ph_bytes id
 static int read_state(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
                       struct ph_stored_account *out_account, struct ph_bytes *out_linked)
 {
-    const int result = read_account(lookup, user->address, out_account);
-    return result == PH_OK ? ph_store_directory_link_get(lookup->directory->accounts->db, user->id,
-                                                         lookup->arena, out_linked, lookup->err)
-                           : result;
+    PH_TRY(read_account(lookup, user->address, out_account));
+    return ph_store_directory_link_get(lookup->directory->accounts->db, user->id, lookup->arena, out_linked,
+                                       lookup->err);
 }
 
 static int move_accounts(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user)
 {
     struct ph_stored_account account;
     struct ph_bytes linked = {0};
-    int result = read_state(lookup, user, &account, &linked);
-    if (result != PH_OK || account.kind == PH_LOCAL_ACCOUNT) {
-        return result == PH_OK ? PH_ECONFLICT : result;
+    PH_TRY(read_state(lookup, user, &account, &linked));
+    if (account.kind == PH_LOCAL_ACCOUNT) {
+        return PH_ECONFLICT;
     }
     const bool is_own = ph_bytes_eq(account.id, user->id);
-    result = ph_account_check_not_moving(ph_accounts_states(lookup->directory->accounts), user->address,
-                                         lookup->err);
+    int result = ph_account_check_not_moving(ph_accounts_states(lookup->directory->accounts), user->address,
+                                             lookup->err);
     if (result == PH_OK && account.kind == PH_DIRECTORY_ACCOUNT && !is_own) {
         result = rename_account(lookup, "retired", user->address,
                                 retired_name(user->address, account.id, lookup->arena), account.id);
@@ -185,9 +180,9 @@ static int copy_display_name(const struct ph_directory_lookup *lookup, const str
         log_invalid(lookup, user, lookup->directory->options.name_attribute, user->display_name);
         return PH_OK;
     }
-    const int result = ph_user_display_name(accounts, user->address, lookup->arena, &stored, lookup->err);
-    return result != PH_OK || ph_bytes_eq(stored, user->display_name)
-               ? result
+    PH_TRY(ph_user_display_name(accounts, user->address, lookup->arena, &stored, lookup->err));
+    return ph_bytes_eq(stored, user->display_name)
+               ? PH_OK
                : ph_user_set_display_name(accounts, user->address, user->display_name, lookup->err);
 }
 
@@ -273,14 +268,11 @@ int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user,
 
 int ph_directory_note_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     const struct ph_directory_lookup lookup = {accounts->directory, &arena, err};
     struct ph_stored_account account = {0};
-    ph_arena_init(&arena, 0);
-    int result = accounts->directory == NULL ? PH_OK : read_account(&lookup, user, &account);
-    result = account.kind == PH_DIRECTORY_ACCOUNT ? put_link(&lookup, account.id, user) : result;
-    ph_arena_fini(&arena);
-    return result;
+    const int result = accounts->directory == NULL ? PH_OK : read_account(&lookup, user, &account);
+    return account.kind == PH_DIRECTORY_ACCOUNT ? put_link(&lookup, account.id, user) : result;
 }
 
 static int link_account(const struct ph_directory_lookup *lookup, struct ph_bytes address)
@@ -308,9 +300,6 @@ static int link_account(const struct ph_directory_lookup *lookup, struct ph_byte
 
 int ph_directory_link(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const int result = link_account(&(struct ph_directory_lookup){accounts->directory, &arena, err}, user);
-    ph_arena_fini(&arena);
-    return result;
+    PH_LOCAL_ARENA(arena);
+    return link_account(&(struct ph_directory_lookup){accounts->directory, &arena, err}, user);
 }

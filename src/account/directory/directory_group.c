@@ -5,6 +5,7 @@
  */
 #include "account/address.h"
 #include "account/directory/directory-private.h"
+#include "base/local.h"
 #include "base/map.h"
 #include "directory/ldap_value.h"
 
@@ -65,19 +66,18 @@ static int read_entry(const struct expansion *x, const char *dn, struct ph_ldap_
 static int queue_values(struct expansion *x, const struct ph_ldap_entry *entry, const char *attribute,
                         bool *is_group)
 {
-    int result = PH_OK;
-    for (uint64_t start = 0; entry != NULL && result == PH_OK;) {
+    for (uint64_t start = 0; entry != NULL;) {
         uint64_t next = 0;
         const size_t count = x->seen.count;
-        for (const struct ph_ldap_value *at = entry->values; at != NULL && result == PH_OK; at = at->next) {
+        for (const struct ph_ldap_value *at = entry->values; at != NULL; at = at->next) {
             uint64_t after;
             if (ph_ldap_attribute_is(at->attribute, attribute, &after)) {
                 next = after;
                 *is_group = true;
-                result = queue_member(x, at->value);
+                PH_TRY(queue_member(x, at->value));
             }
         }
-        if (result != PH_OK || next == 0) {
+        if (next == 0) {
             break;
         }
         if (next <= start || (next > x->options->group_members_max && x->seen.count == count)) {
@@ -88,10 +88,10 @@ static int queue_values(struct expansion *x, const struct ph_ldap_entry *entry, 
         const char *range =
             ph_arena_printf(x->lookup->arena, "%s;range=%llu-*", attribute, (unsigned long long)next);
         struct ph_ldap_entry *rest = NULL;
-        result = read_entry(x, entry->dn, (struct ph_ldap_names){&range, 1}, &rest);
+        PH_TRY(read_entry(x, entry->dn, (struct ph_ldap_names){&range, 1}, &rest));
         entry = rest;
     }
-    return result;
+    return PH_OK;
 }
 
 /* Active Directory lists a user's primary group not in `member`, but in the user's primaryGroupID: the end of the group's SID. */
@@ -115,15 +115,15 @@ static int queue_primary_members(struct expansion *x, const struct ph_ldap_entry
         .attributes = {(const char *const[]){SID}, 1},
         .wanted = x->options->group_members_max + 1};
     struct ph_ldap_entry *entry = NULL;
-    int result =
-        ph_ldap_search(x->lookup->directory->client, &search, x->lookup->arena, &entry, x->lookup->err);
-    for (; result == PH_OK && entry != NULL; entry = entry->next) {
+    PH_TRY(ph_ldap_search(x->lookup->directory->client, &search, x->lookup->arena, &entry, x->lookup->err));
+    for (; entry != NULL; entry = entry->next) {
         const struct ph_bytes own = ph_directory_first_value(entry, SID);
         *is_group = true;
-        result =
-            own.len == 0 || ph_bytes_starts(own, domain) ? queue_member(x, ph_bytes_str(entry->dn)) : PH_OK;
+        if (own.len == 0 || ph_bytes_starts(own, domain)) {
+            PH_TRY(queue_member(x, ph_bytes_str(entry->dn)));
+        }
     }
-    return result;
+    return PH_OK;
 }
 
 static void add_names(struct expansion *x, const struct ph_ldap_entry *group)

@@ -5,6 +5,7 @@
 
 #include "account/address.h"
 #include "account/directory/directory-private.h"
+#include "base/local.h"
 #include "base/problems.h"
 #include "base/text/idna.h"
 #include "directory/ldap_value.h"
@@ -274,11 +275,7 @@ int ph_directory_check_dn(const struct ph_directory_lookup *lookup, const struct
                                            .filter = options->user_filter,
                                            .attributes = {&options->id_attribute, 1}};
     struct ph_ldap_entry *entry = NULL;
-    const int result =
-        ph_ldap_search(lookup->directory->client, &request, lookup->arena, &entry, lookup->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_ldap_search(lookup->directory->client, &request, lookup->arena, &entry, lookup->err));
     return entry != NULL && ph_bytes_eq(id_of(lookup, entry), user->id) ? PH_OK : PH_ENOTFOUND;
 }
 
@@ -385,18 +382,18 @@ int ph_directory_find_id(const struct ph_directory_lookup *lookup, struct ph_byt
         ph_buf_byte(&filter, ')');
     }
     *out_user = (struct ph_directory_user){0};
-    int result = search(lookup, &filter, user_attributes(lookup), &entry);
-    if (result == PH_OK && entry != NULL && ph_bytes_eq(id_of(lookup, entry), id)) {
-        result = ph_directory_address_of(lookup, entry, &address);
+    PH_TRY(search(lookup, &filter, user_attributes(lookup), &entry));
+    if (entry != NULL && ph_bytes_eq(id_of(lookup, entry), id)) {
+        PH_TRY(ph_directory_address_of(lookup, entry, &address));
     }
-    return result == PH_OK && address.len > 0 ? read_user(lookup, entry, address, out_user) : result;
+    return address.len > 0 ? read_user(lookup, entry, address, out_user) : PH_OK;
 }
 
 int ph_directory_find_address(const struct ph_directory_lookup *lookup, struct ph_bytes address,
                               struct ph_directory_user *out_user, struct ph_bytes *out_targets)
 {
     struct ph_ldap_entry *entries = NULL;
-    struct ph_buf others = PH_BUF(ALIAS_ROWS_MAX); /* holds as many addresses as a search returns */
+    PH_LOCAL_BUF(others, ALIAS_ROWS_MAX); /* holds as many addresses as a search returns */
     *out_user = (struct ph_directory_user){0};
     int result = ph_directory_search_address(lookup, lookup->directory->options.user_filter, address,
                                              user_attributes(lookup), &entries);
@@ -404,7 +401,6 @@ int ph_directory_find_address(const struct ph_directory_lookup *lookup, struct p
         result = pick_owner(lookup, entries, address, out_user, &others);
     }
     *out_targets = ph_arena_bytes(lookup->arena, out_user->id.len > 0 ? PH_BYTES("") : ph_buf_view(&others));
-    ph_buf_fini(&others);
     return note_lookup(lookup, address, false, result);
 }
 

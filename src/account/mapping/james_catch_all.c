@@ -4,6 +4,7 @@
  * users. To prevent that, each user gets a regex mapping that matches no address and therefore rewrites nothing.
  */
 #include "account/accounts-private.h"
+#include "base/local.h"
 #include "store/account/mapping.h"
 
 static const char EXEMPTION[] = "regex:^$:exempt-from-catch-all";
@@ -21,9 +22,8 @@ static int change_user(struct ph_bytes user, void *ctx)
     if (!ph_address_split(user, &row.user, &row.domain)) {
         return PH_OK;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     if (change->is_exempt) {
         ph_store_mapping_add(&plan, &row);
@@ -32,7 +32,6 @@ static int change_user(struct ph_bytes user, void *ctx)
     }
     const int result = ph_db_apply(change->accounts->db, &plan, change->err);
     ph_name_cache_drop(change->accounts->names, PH_NAME_MAPPINGS, user);
-    ph_arena_fini(&arena);
     return result == PH_ECONFLICT || result == PH_ENOTFOUND ? PH_OK : result;
 }
 
@@ -48,15 +47,10 @@ int ph_james_exempt_new_user(struct ph_accounts *accounts, struct ph_bytes user,
     struct ph_bytes local;
     struct ph_bytes domain;
     struct ph_bytes rows;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     if (!accounts->is_shared_with_james || !ph_address_split(user, &local, &domain)) {
         return PH_OK;
     }
-    ph_arena_init(&arena, 0);
-    int result = ph_accounts_read_mappings(accounts, ph_bytes_from(user, local.len), &arena, &rows, err);
-    if (result == PH_OK && ph_james_is_catch_all(rows)) {
-        result = change_user(user, &(struct change){accounts, true, err});
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_accounts_read_mappings(accounts, ph_bytes_from(user, local.len), &arena, &rows, err));
+    return ph_james_is_catch_all(rows) ? change_user(user, &(struct change){accounts, true, err}) : PH_OK;
 }

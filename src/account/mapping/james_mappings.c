@@ -9,6 +9,7 @@
 #include "account/directory/directory.h"
 #include "account/mapping/james_regex.h"
 #include "account/user_name.h"
+#include "base/local.h"
 #include "base/map.h"
 
 /* James's depth limit is in its configuration (10 by default), which is not stored in the keyspace. Only regular expressions can
@@ -141,10 +142,7 @@ static int apply_rows(struct walk *walk, struct ph_bytes rows, struct ph_bytes a
         struct ph_bytes value;
         struct ph_bytes target;
         const enum ph_james_mapping_kind kind = next_row(&rows, &value);
-        const int result = apply_row(walk, kind, value, address, out_step, &target);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(apply_row(walk, kind, value, address, out_step, &target));
         if (ph_bytes_eq(target, address)) {
             if (kind != PH_JAMES_MAPPING_FORWARD) {
                 *out_step = (struct step){0};
@@ -168,10 +166,7 @@ static int read_wildcard(struct walk *walk, struct ph_bytes source, struct ph_by
 {
     if (!ph_bytes_eq(walk->wildcard, source)) {
         struct ph_bytes rows;
-        const int result = ph_accounts_read_mappings(walk->accounts, source, walk->arena, &rows, walk->err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_accounts_read_mappings(walk->accounts, source, walk->arena, &rows, walk->err));
         if (ph_bytes_eq(source, walk->added_source)) {
             uint8_t *text = ph_arena_zalloc(walk->arena, walk->added_row.len + 1 + rows.len);
             memcpy(text, walk->added_row.ptr, walk->added_row.len);
@@ -221,38 +216,38 @@ static int read_own(const struct walk *walk, struct ph_bytes address, struct ph_
     if (!can_be_stored(address)) {
         return PH_OK;
     }
-    const int result = ph_accounts_read_mappings(walk->accounts, address, walk->arena, out_rows, walk->err);
-    return result == PH_OK && out_rows->len == 0
+    PH_TRY(ph_accounts_read_mappings(walk->accounts, address, walk->arena, out_rows, walk->err));
+    return out_rows->len == 0
                ? ph_directory_targets(walk->accounts, address, walk->arena, out_rows, walk->err)
-               : result;
+               : PH_OK;
 }
 
 /* Returns PH_OK if ADDRESS is a user, or is a user or has mappings once its tag is removed. */
 static int check_known(const struct walk *walk, struct ph_bytes address)
 {
     const struct ph_bytes base = without_tag(walk, address);
-    int result = check_user(walk, address);
+    const int result = check_user(walk, address);
     if (result != PH_ENOTFOUND || base.len == 0) {
         return result;
     }
     struct ph_bytes rows;
-    result = read_own(walk, base, &rows);
-    return result == PH_OK && rows.len == 0 ? check_user(walk, base) : result;
+    PH_TRY(read_own(walk, base, &rows));
+    return rows.len == 0 ? check_user(walk, base) : PH_OK;
 }
 
 /* Reads the mappings that apply to ADDRESS, whose "@domain" is WILDCARD. */
 static int read_rows(struct walk *walk, struct ph_bytes address, struct ph_bytes wildcard,
                      struct ph_bytes *out_rows)
 {
-    int result = read_own(walk, address, out_rows);
-    if (result != PH_OK || out_rows->len > 0) {
-        return result;
+    PH_TRY(read_own(walk, address, out_rows));
+    if (out_rows->len > 0) {
+        return PH_OK;
     }
-    result = read_wildcard(walk, wildcard, out_rows);
-    if (result != PH_OK || !ph_james_is_catch_all(*out_rows)) {
-        return result;
+    PH_TRY(read_wildcard(walk, wildcard, out_rows));
+    if (!ph_james_is_catch_all(*out_rows)) {
+        return PH_OK;
     }
-    result = check_known(walk, address);
+    const int result = check_known(walk, address);
     if (result == PH_OK) {
         *out_rows = (struct ph_bytes){0};
     }
@@ -332,21 +327,15 @@ static int take_step(struct walk *walk, struct visit *visit, bool has_given_loca
     struct ph_bytes domain;
     struct ph_bytes rows;
     (void)ph_address_split(visit->address, &local, &domain);
-    int result = ph_domain_check(walk->accounts, domain, walk->err);
+    const int result = ph_domain_check(walk->accounts, domain, walk->err);
     if (result == PH_ENOTFOUND) {
         list_target(walk, visit, true, has_given_local_part);
         return PH_OK;
     }
-    if (result == PH_OK) {
-        result = read_rows(walk, visit->address, ph_bytes_from(visit->address, local.len), &rows);
-    }
-    if (result == PH_OK) {
-        result = apply_rows(walk, rows, visit->address, out_step);
-    }
-    if (result == PH_OK && (!out_step->is_mapped || out_step->keeps_copy)) {
-        result = finish_local(walk, visit, out_step);
-    }
-    return result;
+    PH_TRY(result);
+    PH_TRY(read_rows(walk, visit->address, ph_bytes_from(visit->address, local.len), &rows));
+    PH_TRY(apply_rows(walk, rows, visit->address, out_step));
+    return !out_step->is_mapped || out_step->keeps_copy ? finish_local(walk, visit, out_step) : PH_OK;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */

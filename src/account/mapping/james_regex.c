@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "account/mapping/james_regex.h"
 
+#include "base/local.h"
+
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
@@ -135,7 +137,7 @@ static struct ph_bytes substitute(struct ph_bytes rest, struct ph_bytes address,
                                   struct ph_arena *arena)
 {
     const PCRE2_SIZE *offsets = pcre2_get_ovector_pointer(match);
-    struct ph_buf text = PH_BUF(PH_ENVELOPE_ADDRESS_MAX);
+    PH_LOCAL_BUF(text, PH_ENVELOPE_ADDRESS_MAX);
     while (rest.len > 0) {
         size_t group = 0;
         const size_t len = parse_reference(rest, pcre2_get_ovector_count(match), &group);
@@ -147,10 +149,7 @@ static struct ph_bytes substitute(struct ph_bytes rest, struct ph_bytes address,
         }
         rest = ph_bytes_from(rest, len == 0 ? 1 : len);
     }
-    const struct ph_bytes result =
-        text.has_overflowed || text.len == 0 ? PH_BYTES("") : ph_arena_bytes(arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return result;
+    return text.has_overflowed || text.len == 0 ? PH_BYTES("") : ph_arena_bytes(arena, ph_buf_view(&text));
 }
 
 int ph_james_regex_apply(struct ph_bytes rule, struct ph_bytes address, struct ph_arena *arena,

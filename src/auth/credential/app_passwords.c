@@ -7,6 +7,7 @@
 
 #include <sodium.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "db/optional.h"
@@ -143,17 +144,17 @@ static int compare_name(const struct ph_app_password_row *row, void *ctx)
 static int check_room(struct ph_db *db, const struct ph_app_password_options *options, struct ph_error *err)
 {
     struct search search = {.name = options->name};
-    int result = ph_store_app_password_list(db, options->user, compare_name, &search, err);
-    if (result == PH_OK && search.is_found) {
+    PH_TRY(ph_store_app_password_list(db, options->user, compare_name, &search, err));
+    if (search.is_found) {
         return ph_fail(err, PH_ECONFLICT,
                        "app password \"%.*s\" already exists: revoke it or choose another name",
                        (int)options->name.len, (const char *)options->name.ptr);
     }
-    if (result == PH_OK && search.count >= PH_APP_PASSWORDS_MAX) {
+    if (search.count >= PH_APP_PASSWORDS_MAX) {
         return ph_fail(err, PH_ELIMIT, "a user can have at most %d app passwords: revoke one first",
                        PH_APP_PASSWORDS_MAX);
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_app_password_create(struct ph_db *db, const struct ph_clock *clock,
@@ -167,46 +168,31 @@ int ph_app_password_create(struct ph_db *db, const struct ph_clock *clock,
         .hash = ph_bytes_of(hash, sizeof hash),
         .created_ms = (int64_t)(ph_real_us(clock) / 1000),
     };
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = check_name(options->name, err);
-    if (result == PH_OK) {
-        result = parse_protocols(options->protocols, &arena, &row.protocols, err);
-    }
-    if (result == PH_OK) {
-        result = check_room(db, options, err);
-    }
-    if (result == PH_OK) {
-        struct ph_plan plan;
-        generate(out_text);
-        (void)ph_app_password_hash(ph_bytes_str(out_text), hash);
-        ph_plan_init(&plan, &arena);
-        ph_store_app_password_put(&plan, &row);
-        result = ph_db_apply(db, &plan, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(check_name(options->name, err));
+    PH_TRY(parse_protocols(options->protocols, &arena, &row.protocols, err));
+    PH_TRY(check_room(db, options, err));
+    struct ph_plan plan;
+    generate(out_text);
+    (void)ph_app_password_hash(ph_bytes_str(out_text), hash);
+    ph_plan_init(&plan, &arena);
+    ph_store_app_password_put(&plan, &row);
+    return ph_db_apply(db, &plan, err);
 }
 
 int ph_app_password_revoke(struct ph_db *db, struct ph_bytes user, struct ph_bytes name, struct ph_error *err)
 {
     struct search search = {.name = name};
-    int result = ph_app_password_list(db, user, compare_name, &search, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_app_password_list(db, user, compare_name, &search, err));
     if (!search.is_found) {
         return ph_fail(err, PH_ENOTFOUND, "%.*s has no app password \"%.*s\"", (int)user.len,
                        (const char *)user.ptr, shown(name), (const char *)name.ptr);
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_app_password_remove(&plan, user, name);
-    result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }
 
 struct move {
@@ -276,19 +262,17 @@ static int compare_hash(const struct ph_app_password_row *row, void *ctx)
 
 int ph_app_password_check(struct ph_db *db, const struct ph_app_password_use *use, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct check check = {.use = use, .result = PH_ENOTFOUND, .err = err};
-    ph_arena_init(&arena, 0);
     ph_plan_init(&check.plan, &arena);
-    int result = ph_app_password_list(db, use->user, compare_hash, &check, err);
-    if (result == PH_OK && check.is_use_due) {
+    PH_TRY(ph_app_password_list(db, use->user, compare_hash, &check, err));
+    if (check.is_use_due) {
         /* A full disk must not prevent logins. The next login tries again. */
         struct ph_error ignored = {0};
         (void)!ph_db_apply(db, &check.plan, &ignored);
     }
-    ph_arena_fini(&arena);
-    if (result == PH_OK && check.result == PH_ENOTFOUND) {
+    if (check.result == PH_ENOTFOUND) {
         return ph_fail(err, PH_ENOTFOUND, "no such app password");
     }
-    return result == PH_OK ? check.result : result;
+    return check.result;
 }

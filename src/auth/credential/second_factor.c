@@ -14,6 +14,7 @@
 #include "auth/auth-private.h"
 #include "auth/credential/totp.h"
 #include "auth/credential/web_sessions.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 #define SECRET_NOTE "secret"
@@ -38,17 +39,15 @@ enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct p
     if (!ph_account_state_is_used(ph_accounts_states(accounts), PH_ACCOUNT_SECOND_FACTOR)) {
         return PH_SECOND_FACTOR_NONE;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes name = {0};
     enum ph_second_factor factor = PH_SECOND_FACTOR_NONE;
-    ph_arena_init(&arena, 0);
     if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SECOND_FACTOR,
                              ph_identity_key(ph_accounts_states(accounts), user, &arena), &arena, &name)) {
         /* The factor of a later release turns the password off too. */
         factor = ph_bytes_eq(name, ph_bytes_str(names[PH_SECOND_FACTOR_TOTP])) ? PH_SECOND_FACTOR_TOTP
                                                                                : PH_SECOND_FACTOR_OIDC;
     }
-    ph_arena_fini(&arena);
     return factor;
 }
 
@@ -126,14 +125,14 @@ static int set_state(struct job *job, enum ph_second_factor factor)
 
 static int replace(struct job *job, enum ph_second_factor factor)
 {
-    int result = list_notes(job, "");
+    PH_TRY(list_notes(job, ""));
     /* The notes show a factor that this server has not heard of yet. */
-    if (result == PH_OK && (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
-                            ph_account_state_get(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR,
-                                                 job->key, NULL, NULL))) {
-        result = set_state(job, factor);
+    if (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
+        ph_account_state_get(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->key, NULL,
+                             NULL)) {
+        PH_TRY(set_state(job, factor));
     }
-    return result == PH_OK ? apply(job) : result;
+    return apply(job);
 }
 
 int ph_second_factor_set(struct ph_accounts *accounts, struct ph_bytes user, enum ph_second_factor factor,
@@ -270,10 +269,9 @@ static int judge_recovery_code(struct job *job, struct ph_bytes code, struct use
 {
     const char *note = recovery_note(job, code);
     struct ph_bytes value = {0};
-    const int result = get_note(job, note, &value);
-    if (result != PH_OK || value.len == 0) {
-        return result != PH_OK ? result
-                               : ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
+    PH_TRY(get_note(job, note, &value));
+    if (value.len == 0) {
+        return ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
     }
     plan_note(job, note, PH_BYTES(""));
     plan_use(job, (struct use){.step = use.step});
@@ -289,10 +287,7 @@ static int judge_app_code(struct job *job, struct ph_bytes code, struct use use)
                        "too many codes were wrong; wait %llu seconds, or use a recovery code",
                        (unsigned long long)(use.until_s - now));
     }
-    const int result = get_note(job, SECRET_NOTE, &secret);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(get_note(job, SECRET_NOTE, &secret));
     const uint64_t step = ph_totp_match(secret, code, now);
     if (step > use.step) {
         plan_use(job, (struct use){.step = step});

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "auth/credential/user_tokens.h"
 
+#include "base/local.h"
+
 static struct ph_bytes scopes_of(struct ph_bytes user, struct ph_arena *arena)
 {
     return ph_bytes_str(ph_arena_printf(arena, PH_TOKEN_OF_USER "%s", ph_arena_strdup(arena, user)));
@@ -10,12 +12,8 @@ int ph_user_tokens_list(struct ph_db *db, struct ph_bytes user,
                         int (*each)(const struct ph_admin_token_row *row, void *ctx), void *ctx,
                         struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const int result =
-        ph_store_admin_token_find(db, PH_TOKEN_BY_OWNER, scopes_of(user, &arena), each, ctx, err);
-    ph_arena_fini(&arena);
-    return result;
+    PH_LOCAL_ARENA(arena);
+    return ph_store_admin_token_find(db, PH_TOKEN_BY_OWNER, scopes_of(user, &arena), each, ctx, err);
 }
 
 struct moving {

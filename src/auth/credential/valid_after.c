@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "account/identity.h"
+#include "base/local.h"
 #include "store/account/user.h"
 
 /* A token without a time of issue is refused for this long. Providers let access tokens expire much sooner. */
@@ -20,45 +21,37 @@ static struct stored get(struct ph_accounts *accounts, struct ph_bytes user)
     struct ph_account_states *states = ph_accounts_states(accounts);
     struct stored stored = {0};
     struct ph_bytes value = {0};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     if (!ph_account_state_is_used(states, PH_ACCOUNT_VALID_AFTER)) {
         return stored;
     }
-    ph_arena_init(&arena, 0);
     if (ph_account_state_get(states, PH_ACCOUNT_VALID_AFTER, ph_identity_key(states, user, &arena), &arena,
                              &value)) {
         (void)!ph_bytes_to_u64(ph_bytes_next_word(&value), &stored.after_s);
         (void)!ph_bytes_to_u64(ph_bytes_next_word(&value), &stored.digest);
     }
-    ph_arena_fini(&arena);
     return stored;
 }
 
 static int put(struct ph_accounts *accounts, struct ph_bytes user, struct stored stored, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *value = ph_arena_printf(&arena, "%llu %llu", (unsigned long long)stored.after_s,
                                         (unsigned long long)stored.digest);
-    const int result = ph_account_state_set(states, PH_ACCOUNT_VALID_AFTER,
-                                            ph_identity_key(states, user, &arena), ph_bytes_str(value), err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_account_state_set(states, PH_ACCOUNT_VALID_AFTER, ph_identity_key(states, user, &arena),
+                                ph_bytes_str(value), err);
 }
 
 /* Returns 0 for a user of the directory, and if the row cannot be read: the digest only serves a warning. */
 static uint64_t password_digest(struct ph_accounts *accounts, struct ph_bytes user)
 {
     struct ph_user_row row = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const bool has_password =
         ph_store_user_get(ph_accounts_options(accounts)->db, user, &arena, &row, NULL) == PH_OK &&
         row.password.len > 0 && !ph_bytes_eq(row.alg, PH_BYTES("ldap"));
-    const uint64_t digest = has_password ? (uint32_t)XXH3_64bits(row.password.ptr, row.password.len) : 0;
-    ph_arena_fini(&arena);
-    return digest;
+    return has_password ? (uint32_t)XXH3_64bits(row.password.ptr, row.password.len) : 0;
 }
 
 static uint64_t now_s(struct ph_accounts *accounts)

@@ -6,6 +6,7 @@
 
 #include "account/records.h"
 #include "auth/auth.h"
+#include "base/local.h"
 #include "base/utf8.h"
 #include "store/account/user.h"
 
@@ -29,17 +30,13 @@ int ph_password_stamp_get(struct ph_db *db, struct ph_bytes user, struct ph_pass
                           struct ph_error *err)
 {
     _Static_assert(sizeof out_stamp->hash == crypto_hash_sha256_BYTES, "a stamp is a SHA-256 hash");
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};
     *out_stamp = (struct ph_password_stamp){0};
-    ph_arena_init(&arena, 0);
-    const int result = ph_store_user_get(db, user, &arena, &row, err);
-    if (result == PH_OK) {
-        const struct ph_bytes stored = row.password.len > 0 ? row.password : PH_BYTES("");
-        crypto_hash_sha256(out_stamp->hash, stored.ptr, stored.len);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_store_user_get(db, user, &arena, &row, err));
+    const struct ph_bytes stored = row.password.len > 0 ? row.password : PH_BYTES("");
+    crypto_hash_sha256(out_stamp->hash, stored.ptr, stored.len);
+    return PH_OK;
 }
 
 /* The stored hash covers the prefix too, so a token cannot be taken to the other page. */
@@ -60,8 +57,8 @@ enum ph_web_page ph_web_token_page(struct ph_bytes token)
 
 static struct ph_bytes make_token(const struct ph_web_session *session, struct ph_arena *arena)
 {
-    struct ph_buf raw = PH_BUF(SIZE_MAX);
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf raw = PH_BUF(SIZE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf text = PH_BUF(SIZE_MAX);
     randombytes_buf(ph_buf_reserve(&raw, TOKEN_BYTES_MAX), RANDOM_BYTES);
     raw.len = RANDOM_BYTES;
     ph_buf_bytes(&raw, session->user);
@@ -70,10 +67,7 @@ static struct ph_bytes make_token(const struct ph_web_session *session, struct p
     (void)ph_buf_reserve(&text, TOKEN_BYTES_MAX);
     ph_buf_bytes(&text, prefix_of(session->page));
     ph_base64_encode(ph_buf_view(&raw), &text);
-    const struct ph_bytes token = ph_arena_bytes(arena, ph_buf_view(&text));
-    ph_buf_wipe(&raw);
-    ph_buf_wipe(&text);
-    return token;
+    return ph_arena_bytes(arena, ph_buf_view(&text));
 }
 
 int ph_web_session_begin(struct ph_db *db, const struct ph_clock *clock, struct ph_web_session *session,
@@ -122,12 +116,9 @@ int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct p
 
 int ph_web_session_end(struct ph_db *db, const struct ph_web_session *session, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_record_unmark(&plan, mark_of(session, &arena));
-    const int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }

@@ -11,6 +11,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 
 enum {
@@ -138,8 +139,8 @@ static int check_scrypt(const struct fields *fields, struct ph_error *err)
         return malformed("scrypt", err);
     }
     const uint64_t blocks = decode_number(parameters.ptr + 1, 5) << digit_value(parameters.ptr[0]);
-    const int result = check_cost("the parallelism", decode_number(parameters.ptr + 6, 5), 4, err);
-    return result == PH_OK ? check_cost("the memory in KiB", blocks / 8, MEMORY_KIB_MAX, err) : result;
+    PH_TRY(check_cost("the parallelism", decode_number(parameters.ptr + 6, 5), 4, err));
+    return check_cost("the memory in KiB", blocks / 8, MEMORY_KIB_MAX, err);
 }
 
 static bool is_base64(struct ph_bytes text, size_t bytes_min)
@@ -166,15 +167,11 @@ static int check_argon2(const struct fields *fields, struct ph_error *err)
         !is_base64(fields->at[first + 2], 16)) {
         return malformed("Argon2", err);
     }
-    int result = check_cost("the memory in KiB", memory_kib, MEMORY_KIB_MAX, err);
-    if (result == PH_OK) {
-        result =
-            check_cost("the memory in KiB times the passes", memory_kib * passes, ARGON2_WORK_KIB_MAX, err);
-    }
-    if (result == PH_OK) { /* each pass starts threads for its lanes */
-        result = check_cost("the number of passes", passes, 100, err);
-    }
-    return result == PH_OK ? check_cost("the number of lanes", lanes, ARGON2_LANES_MAX, err) : result;
+    PH_TRY(check_cost("the memory in KiB", memory_kib, MEMORY_KIB_MAX, err));
+    PH_TRY(check_cost("the memory in KiB times the passes", memory_kib * passes, ARGON2_WORK_KIB_MAX, err));
+    /* each pass starts threads for its lanes */
+    PH_TRY(check_cost("the number of passes", passes, 100, err));
+    return check_cost("the number of lanes", lanes, ARGON2_LANES_MAX, err);
 }
 
 static bool is_method(const struct fields *fields, const char *name)
@@ -279,9 +276,7 @@ static int verify_crypt(const char *hash, struct ph_bytes password, struct ph_er
 
 int ph_crypt_hash_verify(struct ph_bytes hash, struct ph_bytes password, struct ph_error *err)
 {
-    char *text = ph_bytes_dup(hash);
-    const int result = ph_bytes_starts(hash, PH_BYTES("$argon2")) ? verify_argon2(text, password, err)
-                                                                  : verify_crypt(text, password, err);
-    free(text);
-    return result;
+    PH_LOCAL_HEAP char *text = ph_bytes_dup(hash);
+    return ph_bytes_starts(hash, PH_BYTES("$argon2")) ? verify_argon2(text, password, err)
+                                                      : verify_crypt(text, password, err);
 }

@@ -10,6 +10,7 @@
 #include <sodium.h>
 
 #include "auth/password/crypt_hash.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { TEXT_MAX = 4096, SCHEME_MAX = 32, SALT_MAX = 128, ITERATIONS_MAX = 1000000 };
@@ -189,10 +190,7 @@ static int parse(struct ph_bytes text, struct ph_bytes default_scheme, struct ph
     if (ph_bytes_ieq(scheme, PH_BYTES("MD5")) && ph_bytes_starts(out->value, PH_BYTES("$1$"))) {
         scheme = PH_BYTES("MD5-CRYPT"); /* Dovecot uses the name for both */
     }
-    const int result = find_scheme(scheme, out, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(find_scheme(scheme, out, err));
     if (out->scheme->kind != PLAIN) {
         out->value = ph_bytes_trim(out->value);
     }
@@ -230,10 +228,7 @@ int ph_foreign_hash_parse(struct ph_bytes text, struct ph_bytes default_scheme, 
 {
     struct parsed parsed;
     *out_hash = (struct ph_foreign_hash){0};
-    const int result = parse(text, default_scheme, arena, &parsed, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(parse(text, default_scheme, arena, &parsed, err));
     const enum kind kind = parsed.scheme->kind;
     out_hash->is_plain = kind == PLAIN;
     out_hash->value = kind == PLAIN ? parsed.value : stored_form(&parsed, arena);
@@ -299,13 +294,11 @@ static int verify(const struct parsed *parsed, struct ph_bytes password, struct 
 
 int ph_foreign_hash_verify(struct ph_bytes stored, struct ph_bytes password, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct parsed parsed;
     struct ph_error reason = {0};
-    ph_arena_init(&arena, 0);
-    const int result = parse(stored, PH_BYTES("CRYPT"), &arena, &parsed, &reason) == PH_OK
-                           ? verify(&parsed, password, err)
-                           : ph_fail(err, PH_ECORRUPT, "stored password: %s", reason.text);
-    ph_arena_fini(&arena);
-    return result;
+    if (parse(stored, PH_BYTES("CRYPT"), &arena, &parsed, &reason) != PH_OK) {
+        return ph_fail(err, PH_ECORRUPT, "stored password: %s", reason.text);
+    }
+    return verify(&parsed, password, err);
 }

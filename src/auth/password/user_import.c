@@ -6,6 +6,7 @@
 #include "auth/password/foreign_hash.h"
 #include "auth/password/james_password.h"
 #include "auth/password/password.h"
+#include "base/local.h"
 #include "base/utf8.h"
 
 #define JAMES_PREFIX "{JAMES}"
@@ -37,11 +38,10 @@ static int parse_james(struct ph_bytes text, struct ph_arena *arena, struct ph_u
 
 static int check_plain(const struct ph_accounts *accounts, struct ph_bytes password, struct ph_error *err)
 {
-    struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
     const int result = ph_accounts_options(accounts)->is_shared_with_james
                            ? ph_james_password_check_new(password, err)
                            : ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err);
-    ph_buf_wipe(&prepared);
     return result == PH_OK ? PH_OK : ph_fail(err, result, "the password cannot be used: %s", err->text);
 }
 
@@ -58,10 +58,7 @@ static int put_native(const struct ph_foreign_hash *hash, struct ph_bytes scram,
                       struct ph_user_row *row, struct ph_error *err)
 {
     struct ph_foreign_hash keys;
-    const int result = ph_foreign_hash_parse(scram, PH_BYTES("SCRAM-SHA-256"), arena, &keys, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_foreign_hash_parse(scram, PH_BYTES("SCRAM-SHA-256"), arena, &keys, err));
     if (!keys.has_scram) {
         return ph_fail(err, PH_EINVALID, "the scram column does not hold SCRAM-SHA-256 keys");
     }
@@ -80,10 +77,7 @@ int ph_credential_parse(const struct ph_accounts *accounts, const struct ph_cred
         return parse_james(ph_bytes_from(text->password, strlen(JAMES_PREFIX)), arena, row, err);
     }
     struct ph_foreign_hash hash;
-    const int result = ph_foreign_hash_parse(text->password, text->scheme, arena, &hash, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_foreign_hash_parse(text->password, text->scheme, arena, &hash, err));
     if (hash.is_plain) {
         *out_plain = hash.value;
         return check_plain(accounts, hash.value, err);
@@ -140,12 +134,11 @@ bool ph_credential_matches(const struct ph_user_row *stored, const struct ph_use
     if (plain.len == 0) {
         return ph_bytes_eq(bare_hash(stored->password), bare_hash(row->password));
     }
-    struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
     if (ph_bytes_eq(stored->alg, ph_bytes_str(ph_password_alg)) &&
         ph_password_prepare(plain, PH_SASLPREP_QUERY, &prepared, NULL) == PH_OK) {
         plain = ph_buf_view(&prepared);
     }
     const int result = ph_password_verify(stored->alg, stored->password, stored->name, plain, NULL);
-    ph_buf_wipe(&prepared);
     return result == PH_OK;
 }

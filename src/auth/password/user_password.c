@@ -9,6 +9,7 @@
 #include "account/user_name.h"
 #include "auth/password/james_password.h"
 #include "auth/sasl/scram.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 int ph_accounts_hash(const struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes bytes,
@@ -48,10 +49,7 @@ static int hash_prepared(const struct ph_accounts *accounts, struct ph_bytes pre
                          struct ph_user_row *row, struct ph_error *err)
 {
     char hash[PH_PASSWORD_HASH_MAX];
-    const int result = ph_accounts_hash(accounts, row->name, prepared, arena, &row->alg, hash, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_accounts_hash(accounts, row->name, prepared, arena, &row->alg, hash, err));
     row->password = ph_bytes_str(ph_arena_strdup(arena, ph_bytes_str(hash)));
     if (!ph_accounts_options(accounts)->is_shared_with_james) {
         derive_scram(accounts, prepared, arena, row);
@@ -64,47 +62,37 @@ int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password
 {
     if (ph_accounts_options(accounts)
             ->is_shared_with_james) { /* James hashes the bytes that the client sends */
-        const int result = ph_james_password_check_new(password, err);
-        return result == PH_OK ? hash_prepared(accounts, password, arena, row, err) : result;
+        PH_TRY(ph_james_password_check_new(password, err));
+        return hash_prepared(accounts, password, arena, row, err);
     }
-    struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
-    int result = ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err);
-    result = result == PH_OK ? hash_prepared(accounts, ph_buf_view(&prepared), arena, row, err) : result;
-    ph_buf_wipe(&prepared);
-    return result;
+    PH_LOCAL(ph_buf_wipe) struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
+    PH_TRY(ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err));
+    return hash_prepared(accounts, ph_buf_view(&prepared), arena, row, err);
 }
 
 int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *seen, uint64_t seen_us,
                       struct ph_bytes prepared, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     struct ph_user_row row = {.name = seen->name};
-    ph_arena_init(&arena, 0);
-    int result = hash_prepared(accounts, prepared, &arena, &row, err);
-    if (result == PH_OK) {
-        ph_plan_init(&plan, &arena);
-        /* Another datacenter may have had a new password for hours. Concurrent renewals need different times, or their keys would mix. */
-        const uint64_t sure_us = seen->written_us + 1 + (seen_us % 1000000);
-        ph_store_user_renew(&plan, &row, seen->password, sure_us < seen_us ? sure_us : seen_us);
-        result = ph_db_apply(ph_accounts_db(accounts), &plan, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(hash_prepared(accounts, prepared, &arena, &row, err));
+    ph_plan_init(&plan, &arena);
+    /* Another datacenter may have had a new password for hours. Concurrent renewals need different times, or their keys would mix. */
+    const uint64_t sure_us = seen->written_us + 1 + (seen_us % 1000000);
+    ph_store_user_renew(&plan, &row, seen->password, sure_us < seen_us ? sure_us : seen_us);
+    return ph_db_apply(ph_accounts_db(accounts), &plan, err);
 }
 
 int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                 struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};
-    ph_arena_init(&arena, 0);
-    int result = ph_address_canonical(user, &arena, &row.name, err);
-    result = result == PH_OK ? ph_user_check_new(accounts, row.name, err) : result;
-    result = result == PH_OK ? ph_user_hash_password(accounts, password, &arena, &row, err) : result;
-    result = result == PH_OK ? ph_user_insert(accounts, &row, err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_address_canonical(user, &arena, &row.name, err));
+    PH_TRY(ph_user_check_new(accounts, row.name, err));
+    PH_TRY(ph_user_hash_password(accounts, password, &arena, &row, err));
+    return ph_user_insert(accounts, &row, err);
 }
 
 int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
@@ -123,16 +111,12 @@ int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_bytes u
 int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                          struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};
-    ph_arena_init(&arena, 0);
-    int result = ph_user_canonical(accounts, user, &arena, &row.name, err);
-    result = result == PH_OK ? ph_user_check_local_password(accounts, row.name, err) : result;
-    result = result == PH_OK ? ph_user_hash_password(accounts, password, &arena, &row, err) : result;
-    result =
-        result == PH_OK ? ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_user_canonical(accounts, user, &arena, &row.name, err));
+    PH_TRY(ph_user_check_local_password(accounts, row.name, err));
+    PH_TRY(ph_user_hash_password(accounts, password, &arena, &row, err));
+    return ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err);
 }
 
 /* James salts PBKDF2 with the user name, and single digests too unless their mode is "plain". */
@@ -146,16 +130,14 @@ static bool depends_on_name(struct ph_bytes algorithm)
 
 int ph_user_check_hash_moves(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};
-    ph_arena_init(&arena, 0);
-    int result = ph_store_user_get(ph_accounts_db(accounts), user, &arena, &row, err);
-    if (result == PH_OK && depends_on_name(row.alg)) {
-        result =
-            ph_fail(err, PH_EINVALID,
-                    "the password hash is from James and depends on the user name: let the user log in once, "
-                    "or run `posthouse user passwd`, before the rename");
+    PH_TRY(ph_store_user_get(ph_accounts_db(accounts), user, &arena, &row, err));
+    if (depends_on_name(row.alg)) {
+        return ph_fail(
+            err, PH_EINVALID,
+            "the password hash is from James and depends on the user name: let the user log in once, "
+            "or run `posthouse user passwd`, before the rename");
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

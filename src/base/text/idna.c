@@ -3,6 +3,7 @@
 
 #include <idn2.h>
 
+#include "base/local.h"
 #include "base/utf8.h"
 
 enum { DOMAIN_BYTES_MAX = 1024 };
@@ -57,13 +58,9 @@ int ph_idna_to_unicode(struct ph_bytes domain, struct ph_arena *arena, struct ph
 
 bool ph_idna_eq(struct ph_bytes a, struct ph_bytes b)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool is_equal =
-        ph_bytes_ieq(a, b) || (ph_idna_to_ascii(a, &arena, &a, NULL) == PH_OK &&
-                               ph_idna_to_ascii(b, &arena, &b, NULL) == PH_OK && ph_bytes_ieq(a, b));
-    ph_arena_fini(&arena);
-    return is_equal;
+    PH_LOCAL_ARENA(arena);
+    return ph_bytes_ieq(a, b) || (ph_idna_to_ascii(a, &arena, &a, NULL) == PH_OK &&
+                                  ph_idna_to_ascii(b, &arena, &b, NULL) == PH_OK && ph_bytes_ieq(a, b));
 }
 
 struct ph_bytes ph_idna_address(struct ph_bytes address, struct ph_arena *arena)
@@ -88,8 +85,6 @@ void ph_idna_put_address(struct ph_buf *out, struct ph_bytes address)
         ph_buf_bytes(out, address);
         return;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     ph_buf_bytes(out, ph_idna_address(address, &arena));
-    ph_arena_fini(&arena);
 }

@@ -7,6 +7,7 @@
 #include <uninorm.h>
 #include <unistr.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/text/idna.h"
 #include "base/utf8.h"
@@ -34,11 +35,8 @@ struct ph_bytes ph_unicode_nfc(struct ph_bytes text, struct ph_arena *arena)
 
 bool ph_unicode_eq(struct ph_bytes a, struct ph_bytes b)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool is_equal = ph_bytes_eq(ph_unicode_nfc(a, &arena), ph_unicode_nfc(b, &arena));
-    ph_arena_fini(&arena);
-    return is_equal;
+    PH_LOCAL_ARENA(arena);
+    return ph_bytes_eq(ph_unicode_nfc(a, &arena), ph_unicode_nfc(b, &arena));
 }
 
 bool ph_unicode_has_other_form(struct ph_bytes text)
@@ -46,14 +44,11 @@ bool ph_unicode_has_other_form(struct ph_bytes text)
     if (ph_utf8_is_ascii(text) || !ph_utf8_is_valid(text)) {
         return false;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     size_t len = 0;
-    ph_arena_init(&arena, 0);
     uint8_t *decomposed = u8_normalize(UNINORM_NFD, text.ptr, text.len, NULL, &len);
-    const bool has =
-        !ph_bytes_eq(keep(decomposed, len, &arena), text) || !ph_bytes_eq(ph_unicode_nfc(text, &arena), text);
-    ph_arena_fini(&arena);
-    return has;
+    return !ph_bytes_eq(keep(decomposed, len, &arena), text) ||
+           !ph_bytes_eq(ph_unicode_nfc(text, &arena), text);
 }
 
 static struct ph_bytes lower_case(struct ph_bytes text, struct ph_arena *arena)
@@ -74,12 +69,10 @@ static struct ph_bytes local_part_of(struct ph_bytes address)
 
 static struct ph_bytes join(struct ph_bytes first, struct ph_bytes second, struct ph_arena *arena)
 {
-    struct ph_buf whole = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(whole, SIZE_MAX);
     ph_buf_bytes(&whole, first);
     ph_buf_bytes(&whole, second);
-    const struct ph_bytes kept = ph_arena_bytes(arena, ph_buf_view(&whole));
-    ph_buf_fini(&whole);
-    return kept;
+    return ph_arena_bytes(arena, ph_buf_view(&whole));
 }
 
 struct ph_bytes ph_address_key(struct ph_bytes address, struct ph_arena *arena)
@@ -97,11 +90,8 @@ bool ph_address_eq(struct ph_bytes a, struct ph_bytes b)
     if (ph_utf8_is_ascii(a) && ph_utf8_is_ascii(b)) {
         return false;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool is_equal = ph_bytes_eq(ph_address_key(a, &arena), ph_address_key(b, &arena));
-    ph_arena_fini(&arena);
-    return is_equal;
+    PH_LOCAL_ARENA(arena);
+    return ph_bytes_eq(ph_address_key(a, &arena), ph_address_key(b, &arena));
 }
 
 enum capitals { NO_LETTER, FIRST_LETTER, EACH_WORD, EACH_LETTER, CAPITALS_COUNT };

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/format/unpack.h"
 
@@ -19,10 +20,7 @@ static int read_header(struct reading *r, struct ph_error *err)
 {
     uint8_t header[PH_RECORD_HEADER_BYTES];
     const size_t len = r->file->size < sizeof header ? (size_t)r->file->size : sizeof header;
-    const int result = ph_spool_read(r->file, 0, header, len, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_spool_read(r->file, 0, header, len, err));
     if (ph_record_decode(ph_bytes_of(header, len), &r->record) != PH_OK || !r->record.is_encrypted) {
         return ph_fail(err, PH_EINVALID, "the input is not an encrypted record");
     }
@@ -43,14 +41,11 @@ static int read_frame(const struct reading *r, uint32_t index, struct ph_bytes *
     if (ph_frame_find(&r->record, r->table, index, &frame) != PH_OK) {
         return ph_fail(err, PH_EINVALID, "the frame table of the record is damaged");
     }
-    int result = ph_spool_read(r->file, PH_RECORD_HEADER_BYTES + (uint64_t)frame.offset, stored,
-                               frame.stored_length, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_spool_read(r->file, PH_RECORD_HEADER_BYTES + (uint64_t)frame.offset, stored,
+                         frame.stored_length, err));
     *out_content = ph_bytes_of(r->workspace->frame, frame.raw_length);
-    result = ph_frame_unpack(r->codec, r->workspace, &r->record, &frame,
-                             ph_bytes_of(stored, frame.stored_length), r->workspace->frame, &cause);
+    const int result = ph_frame_unpack(r->codec, r->workspace, &r->record, &frame,
+                                       ph_bytes_of(stored, frame.stored_length), r->workspace->frame, &cause);
     if (result == PH_ECORRUPT) {
         return ph_fail(err, PH_EINVALID, "the record is damaged or belongs to another store: %s", cause);
     }

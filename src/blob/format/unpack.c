@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "blob/format/unpack.h"
 
+#include "base/local.h"
+
 /* Replaces *STORED with its plaintext, which is at OUT unless it is compressed. */
 static int decrypt(const struct ph_codec *codec, struct ph_workspace *workspace,
                    const struct ph_record *record, const struct ph_frame *frame, struct ph_bytes *stored,
@@ -24,10 +26,7 @@ int ph_frame_unpack(const struct ph_codec *codec, struct ph_workspace *workspace
                     uint8_t *out, const char **out_cause)
 {
     if (record->is_encrypted || ph_codec_cipher(codec) != NULL) {
-        const int result = decrypt(codec, workspace, record, frame, &stored, out, out_cause);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(decrypt(codec, workspace, record, frame, &stored, out, out_cause));
     }
     if (ph_frame_is_compressed(frame)) {
         const int result =

@@ -8,6 +8,7 @@
 #include <jansson.h>
 #include <openssl/evp.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/james/sharing-private.h"
 #include "db/james_tables.h"
@@ -45,7 +46,7 @@ static bool attachment_key(const char *id, struct ph_uuid *out_key)
 
 static void add_attachments(struct removal *removal, const struct ph_uuid *message, struct ph_bytes text)
 {
-    json_t *list = json_loadb((const char *)text.ptr, text.len, JSON_ALLOW_NUL, NULL);
+    json_auto_t *list = json_loadb((const char *)text.ptr, text.len, JSON_ALLOW_NUL, NULL);
     const size_t count = json_array_size(list);
     if (count > 0) {
         removal->attachments = ph_realloc(removal->attachments,
@@ -59,7 +60,6 @@ static void add_attachments(struct removal *removal, const struct ph_uuid *messa
             removal->attachment_count++;
         }
     }
-    json_decref(list);
 }
 
 static int take_message(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
@@ -104,17 +104,14 @@ static int read_each(struct removal *removal, ph_stmt_id stmt, size_t count, str
         return PH_OK;
     }
     const bool is_message = stmt == PH_STMT_CONTENT_JAMES_GET;
-    struct ph_value *params = ph_alloc(count * sizeof *params);
-    struct ph_db_read *reads = ph_alloc(count * sizeof *reads);
+    PH_LOCAL_HEAP struct ph_value *params = ph_alloc(count * sizeof *params);
+    PH_LOCAL_HEAP struct ph_db_read *reads = ph_alloc(count * sizeof *reads);
     for (size_t i = 0; i < count; i++) {
         params[i] = ph_uuid_value(is_message ? &removal->messages[i] : &removal->attachments[i].key);
         reads[i] = (struct ph_db_read){stmt, 1, &params[i]};
     }
-    int result = ph_db_query_each(removal->store->james->db, reads, count, NULL,
-                                  is_message ? take_message : take_attachment, removal, err);
-    free(reads);
-    free(params);
-    return result;
+    return ph_db_query_each(removal->store->james->db, reads, count, NULL,
+                            is_message ? take_message : take_attachment, removal, err);
 }
 
 int ph_james_remove(struct ph_blob_store *store, struct ph_plan *plan, const struct ph_uuid *messages,

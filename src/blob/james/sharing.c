@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/james/probe.h"
 #include "blob/james/sharing-private.h"
@@ -90,12 +91,12 @@ static int take_sample(struct ph_db *db, struct sample *sample, struct ph_error 
 {
     int64_t token;
     ph_rand_fill(&ph_rand_system, &token, sizeof token);
-    int result = sample_from(db, token, sample, err);
-    if (result == PH_OK && sample->rows < SAMPLE_ROWS) {
+    PH_TRY(sample_from(db, token, sample, err));
+    if (sample->rows < SAMPLE_ROWS) {
         sample->rows = 0;
-        result = sample_from(db, INT64_MIN, sample, err);
+        PH_TRY(sample_from(db, INT64_MIN, sample, err));
     }
-    return result;
+    return PH_OK;
 }
 
 static bool is_repeated(const struct sample *sample, unsigned index)
@@ -169,10 +170,7 @@ int ph_james_sharing_start(struct ph_blob_store *store, struct ph_db *db,
     if (result != PH_OK) {
         log_trouble(options->log, &trouble);
     }
-    result = check_content(store, db, &sample, options->log, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(check_content(store, db, &sample, options->log, err));
     struct ph_james_sharing *sharing = ph_zalloc(sizeof *sharing);
     sharing->options = *options;
     sharing->db = db;

@@ -3,6 +3,7 @@
  * The tables `blobs` and `blobParts` of Apache James: a blob has any text as its name, a row with its number of chunks, and
  * uncompressed chunks. James's chunk size is configurable, so a reader takes it from the first chunk.
  */
+#include "base/local.h"
 #include "blob/cassandra/layout.h"
 #include "db/statement_ids.h"
 
@@ -72,18 +73,16 @@ static int open_blob(struct ph_cassandra_store *store, struct ph_blob_reader *re
     uint32_t chunks = 0;
     uint64_t first = 0;
     uint64_t last = 0;
-    int result = read_chunk_count(store->db, reader, &chunks, err);
-    if (result == PH_OK && chunks > 1) {
-        result = read_chunk_length(store->db, reader, 0, &first, err);
+    PH_TRY(read_chunk_count(store->db, reader, &chunks, err));
+    if (chunks > 1) {
+        PH_TRY(read_chunk_length(store->db, reader, 0, &first, err));
     }
-    if (result == PH_OK && chunks > 0) {
-        result = read_chunk_length(store->db, reader, chunks - 1, &last, err);
+    if (chunks > 0) {
+        PH_TRY(read_chunk_length(store->db, reader, chunks - 1, &last, err));
     }
-    if (result == PH_OK) {
-        reader->size = chunks == 0 ? 0 : first * (chunks - 1) + last;
-        reader->place[PH_CHUNK_HAS_SIZE] = 1;
-    }
-    return result;
+    reader->size = chunks == 0 ? 0 : first * (chunks - 1) + last;
+    reader->place[PH_CHUNK_HAS_SIZE] = 1;
+    return PH_OK;
 }
 
 static int check_chunk(struct ph_blob_reader *reader, const struct ph_rows *rows, uint32_t index,

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/text/small_file.h"
@@ -60,14 +61,9 @@ int ph_s3_credentials_parse(struct ph_bytes text, struct ph_s3_credentials *out,
         return ph_fail(err, PH_EINVALID, "expected the access key and the secret key on separate lines");
     }
     bool is_comment = ph_bytes_starts(token, PH_BYTES("#")) || ph_bytes_find(token, ' ') < token.len;
-    int result = take(access, "access key", out->access, sizeof out->access, err);
-    if (result == PH_OK) {
-        result = take(secret, "secret key", out->secret, sizeof out->secret, err);
-    }
-    if (result == PH_OK && !is_comment) {
-        result = take(token, "session token", out->token, sizeof out->token, err);
-    }
-    return result;
+    PH_TRY(take(access, "access key", out->access, sizeof out->access, err));
+    PH_TRY(take(secret, "secret key", out->secret, sizeof out->secret, err));
+    return !is_comment ? take(token, "session token", out->token, sizeof out->token, err) : PH_OK;
 }
 
 int ph_s3_credentials_read(const char *path, struct ph_s3_credentials *out, struct ph_error *err)

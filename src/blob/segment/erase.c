@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "base/local.h"
 #include "blob/format/record.h"
 #include "blob/segment/store-private.h"
 #include "db/statement_ids.h"
@@ -66,27 +67,25 @@ static int wait_until_settled(struct ph_segment_store *store, uint32_t number,
                               const struct ph_segment_erasure *erasure, struct ph_error *err)
 {
     uint64_t age_ms = 0;
-    int result = PH_OK;
-    while (result == PH_OK && stat_segment(store, number, &age_ms) > 0 && age_ms < erasure->settle_ms) {
-        result = erasure->pace->wait(erasure->pace->ctx, "deliveries in flight", err);
+    while (stat_segment(store, number, &age_ms) > 0 && age_ms < erasure->settle_ms) {
+        PH_TRY(erasure->pace->wait(erasure->pace->ctx, "deliveries in flight", err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int drain(struct ph_segment_store *store, const struct ph_segment_row *row,
                  const struct ph_segment_erasure *erasure, struct ph_error *err)
 {
     const struct ph_erase_pace *pace = erasure->pace;
-    int result =
-        row->state == PH_SEGMENT_ACTIVE ? ph_segment_seal_active(store, row->number, pace, err) : PH_OK;
-    if (result == PH_OK && row->state != PH_SEGMENT_OUTPUT) {
-        result = wait_until_settled(store, row->number, erasure, err);
+    PH_TRY(row->state == PH_SEGMENT_ACTIVE ? ph_segment_seal_active(store, row->number, pace, err) : PH_OK);
+    if (row->state != PH_SEGMENT_OUTPUT) {
+        PH_TRY(wait_until_settled(store, row->number, erasure, err));
     }
-    for (bool was_held = true; result == PH_OK && was_held;) {
-        result = ph_segment_drain(store, row->number, pace, &was_held, err);
-        result = result == PH_OK && was_held ? pace->wait(pace->ctx, "a backup", err) : result;
+    for (bool was_held = true; was_held;) {
+        PH_TRY(ph_segment_drain(store, row->number, pace, &was_held, err));
+        PH_TRY(was_held ? pace->wait(pace->ctx, "a backup", err) : PH_OK);
     }
-    return result;
+    return PH_OK;
 }
 
 static const char *reason_for(const struct ph_segment_row *row)
@@ -139,10 +138,10 @@ static void include_tail(struct ph_segment_store *store, struct ph_segment_row *
 static int report_unknown(struct ph_segment_store *store, const struct ph_segment_erasure *erasure,
                           struct ph_error *err)
 {
-    uint32_t *numbers = NULL;
+    PH_LOCAL_HEAP uint32_t *numbers = NULL;
     size_t count = 0;
-    int result = ph_segment_files_list(store->files, &numbers, &count, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_segment_files_list(store->files, &numbers, &count, err));
+    for (size_t i = 0; i < count; i++) {
         struct ph_segment_row row;
         uint64_t age_ms = 0;
         /* A new file gets its row before its content, and an old one loses its row last. */
@@ -150,13 +149,12 @@ static int report_unknown(struct ph_segment_store *store, const struct ph_segmen
         if (has_content &&
             ph_segment_get(store->db, numbers[i], &row, &(struct ph_error){0}) == PH_ENOTFOUND &&
             stat_segment(store, numbers[i], &age_ms) > 0) {
-            result = erasure->on_left(
+            PH_TRY(erasure->on_left(
                 erasure->ctx, numbers[i],
-                "the database does not know it: run `posthouse check`, then remove the file", err);
+                "the database does not know it: run `posthouse check`, then remove the file", err));
         }
     }
-    free(numbers);
-    return result;
+    return PH_OK;
 }
 
 /* The compactor's output comes first, because it must not receive more records. The others follow by cost, which frees space
@@ -175,19 +173,17 @@ int ph_segment_store_erase(struct ph_blob_store *store, struct ph_segment_erasur
 {
     struct ph_segment_store *segments = (struct ph_segment_store *)store;
     struct ph_segment_list list = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = erasure->is_dry_run ? PH_OK : commit(segments, err);
-    result = result == PH_OK ? ph_segment_list(segments->db, &arena, &list, err) : result;
-    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(erasure->is_dry_run ? PH_OK : commit(segments, err));
+    PH_TRY(ph_segment_list(segments->db, &arena, &list, err));
+    for (size_t i = 0; i < list.count; i++) {
         include_tail(segments, &list.rows[i]);
     }
-    if (result == PH_OK && list.count > 0) {
+    if (list.count > 0) {
         qsort(list.rows, list.count, sizeof *list.rows, compare_urgency);
     }
-    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
-        result = dead_bytes(&list.rows[i]) > 0 ? erase_segment(segments, &list.rows[i], erasure, err) : PH_OK;
+    for (size_t i = 0; i < list.count; i++) {
+        PH_TRY(dead_bytes(&list.rows[i]) > 0 ? erase_segment(segments, &list.rows[i], erasure, err) : PH_OK);
     }
-    ph_arena_fini(&arena);
-    return result == PH_OK ? report_unknown(segments, erasure, err) : result;
+    return report_unknown(segments, erasure, err);
 }

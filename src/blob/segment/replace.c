@@ -6,6 +6,7 @@
  * deliveries, so the new record goes to the compactor's output, in the compactor's order: write, sync, change the row. Recovery also
  * relies on every moved row coming from a sealed segment, so a damaged segment that is still active is sealed first.
  */
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/format/pack.h"
 #include "blob/segment/damage.h"
@@ -103,9 +104,9 @@ static int check_content(const struct replacement *r, const struct ph_packed *pa
         return compare_readable_frames(r);
     }
     bool is_same = is_same_record(packed, &r->old);
-    const int result = try_other_settings(r, &is_same);
-    if (result != PH_OK || is_same) {
-        return result;
+    PH_TRY(try_other_settings(r, &is_same));
+    if (is_same) {
+        return PH_OK;
     }
     const bool is_compressed =
         r->old.length < ph_record_span(ph_frame_table_bytes((uint32_t)r->old.size) + r->old.size);
@@ -127,10 +128,9 @@ static int seal_if_active(const struct replacement *r)
     unsigned pauses = 0;
     const struct ph_erase_pace pace = {.wait = pause_for_deliveries, .ctx = &pauses};
     struct ph_segment_row row;
-    const int result = ph_segment_get(r->store->db, r->old.segment, &row, r->err);
-    return result == PH_OK && row.state == PH_SEGMENT_ACTIVE
-               ? ph_segment_seal_active(r->store, row.number, &pace, r->err)
-               : result;
+    PH_TRY(ph_segment_get(r->store->db, r->old.segment, &row, r->err));
+    return row.state == PH_SEGMENT_ACTIVE ? ph_segment_seal_active(r->store, row.number, &pace, r->err)
+                                          : PH_OK;
 }
 
 static int write_at(const struct replacement *r, struct ph_bytes bytes, uint64_t *offset)
@@ -166,12 +166,9 @@ static int move_to_new_record(const struct replacement *r, struct ph_packed *pac
 {
     struct ph_segment_store *store = r->store;
     const uint64_t length = ph_record_span(packed->record.stored_length);
-    int result = ph_reserve_admit(store->reserve, length, r->err);
-    result = result == PH_OK ? ph_segment_prepare_output(store, length, r->err) : result;
-    result = result == PH_OK ? write_record(r, packed, length) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_reserve_admit(store->reserve, length, r->err));
+    PH_TRY(ph_segment_prepare_output(store, length, r->err));
+    PH_TRY(write_record(r, packed, length));
     const uint64_t offset = store->output.end;
     store->output.end += length;
     return ph_segment_apply_one(store->db, r->err, PH_STMT_BLOB_REPLACE, ph_uuid_value(r->id),

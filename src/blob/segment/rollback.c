@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <limits.h>
 
+#include "base/local.h"
 #include "blob/format/record.h"
 #include "blob/segment/store-private.h"
 #include "blob/segment/unnamed.h"
@@ -66,10 +67,9 @@ static void write_witness(const struct ph_segment_store *store, struct mark mark
 
 void ph_segment_rollback_note(struct ph_segment_store *store)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_segment_list list;
     struct ph_error ignored = {0};
-    ph_arena_init(&arena, 0);
     if (store->options.data_directory != NULL &&
         ph_segment_list(store->db, &arena, &list, &ignored) == PH_OK) {
         struct mark newest = {0};
@@ -86,7 +86,6 @@ void ph_segment_rollback_note(struct ph_segment_store *store)
             write_witness(store, newest);
         }
     }
-    ph_arena_fini(&arena);
 }
 
 /* ---- The evidence ---- */
@@ -153,18 +152,18 @@ static int is_behind_history(const struct inquiry *q, bool *out_is_behind, struc
     uint64_t oldest_us = 0;
     uint64_t newest_us = 0;
     struct ph_uuid message;
-    int result = options->find_last_stored == NULL ? PH_OK : find_uncovered(q, &oldest_us, &newest_us, err);
-    if (result != PH_OK || oldest_us == 0 || !options->find_last_stored(options->data_directory, &message)) {
-        return result;
+    PH_TRY(options->find_last_stored == NULL ? PH_OK : find_uncovered(q, &oldest_us, &newest_us, err));
+    if (oldest_us == 0 || !options->find_last_stored(options->data_directory, &message)) {
+        return PH_OK;
     }
     uint64_t stored_us = ph_uuid_unix_us(&message);
     if (stored_us <= oldest_us || stored_us > newest_us + ID_DELAY_US) {
         return PH_OK;
     }
-    struct ph_rows *rows = NULL;
-    result = ph_db_query(q->store->db, &rows, err, PH_STMT_CHECK_MESSAGE_MAILBOXES, ph_uuid_value(&message));
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
+    int result =
+        ph_db_query(q->store->db, &rows, err, PH_STMT_CHECK_MESSAGE_MAILBOXES, ph_uuid_value(&message));
     result = result == PH_OK ? ph_rows_next(rows, err) : result;
-    ph_rows_end(&rows);
     *out_is_behind = result == 0;
     return result < 0 ? result : PH_OK;
 }
@@ -217,7 +216,7 @@ int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_
     if (store->options.data_directory == NULL) {
         return PH_OK;
     }
-    uint32_t *numbers = NULL;
+    PH_LOCAL_HEAP uint32_t *numbers = NULL;
     size_t file_count = 0;
     int result = ph_segment_files_list(store->files, &numbers, &file_count, err);
     struct inquiry q = {.store = store, .list = list, .ends = ends, .end_count = count};
@@ -235,6 +234,5 @@ int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_
         result = ph_db_skip_numbers(store->db, 0, err);
         result = result == PH_OK ? save_all(&q, err) : result;
     }
-    free(numbers);
     return result;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "blob/segment/scan.h"
 
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { WINDOW_BYTES = 1 << 18 };
@@ -47,19 +48,16 @@ int ph_segment_scan(struct ph_segment_file *file, uint64_t from, ph_segment_scan
                     struct ph_error *err)
 {
     struct scan s = {.file = file, .at = from, .each = each, .ctx = ctx};
-    uint8_t *window = ph_alloc(WINDOW_BYTES);
-    int result = ph_segment_size(file, &s.size, err);
-    while (result == PH_OK && s.at + PH_RECORD_HEADER_BYTES <= s.size) {
+    PH_LOCAL_HEAP uint8_t *window = ph_alloc(WINDOW_BYTES);
+    PH_TRY(ph_segment_size(file, &s.size, err));
+    while (s.at + PH_RECORD_HEADER_BYTES <= s.size) {
         size_t len = 0;
         uint64_t start = s.at;
-        result = ph_segment_read_some(file, start, window, WINDOW_BYTES, &len, err);
-        if (result == PH_OK) {
-            result = scan_window(&s, ph_bytes_of(window, len), err);
-        }
+        PH_TRY(ph_segment_read_some(file, start, window, WINDOW_BYTES, &len, err));
+        PH_TRY(scan_window(&s, ph_bytes_of(window, len), err));
         if (s.at == start) {
             break;
         }
     }
-    free(window);
-    return result;
+    return PH_OK;
 }

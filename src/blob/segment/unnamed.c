@@ -11,6 +11,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/write_all.h"
 #include "blob/segment/scan.h"
@@ -65,8 +66,8 @@ static int sync_saved(const struct ph_segment_store *store, struct ph_error *err
 
 int ph_segment_unnamed_flag(struct ph_blob_store *store, uint32_t number, struct ph_error *err)
 {
-    int result = make_directories((struct ph_segment_store *)store, number, err);
-    return result == PH_OK ? sync_saved((struct ph_segment_store *)store, err) : result;
+    PH_TRY(make_directories((struct ph_segment_store *)store, number, err));
+    return sync_saved((struct ph_segment_store *)store, err);
 }
 
 static int is_visible(const struct dirent *entry)
@@ -146,15 +147,13 @@ static int write_stored(const struct search *s, const struct ph_record *record,
                         const struct ph_blob_place *place, int fd, const char *path, struct ph_error *err)
 {
     const uint64_t size = PH_RECORD_HEADER_BYTES + (uint64_t)record->stored_length;
-    uint8_t *piece = ph_alloc(PH_FRAME_BYTES);
-    int result = PH_OK;
-    for (uint64_t at = 0; at < size && result == PH_OK; at += PH_FRAME_BYTES) {
+    PH_LOCAL_HEAP uint8_t *piece = ph_alloc(PH_FRAME_BYTES);
+    for (uint64_t at = 0; at < size; at += PH_FRAME_BYTES) {
         const size_t len = size - at < PH_FRAME_BYTES ? (size_t)(size - at) : PH_FRAME_BYTES;
-        result = ph_segment_read(s->file, place->offset + at, piece, len, err);
-        result = result == PH_OK ? save_bytes(fd, ph_bytes_of(piece, len), path, err) : result;
+        PH_TRY(ph_segment_read(s->file, place->offset + at, piece, len, err));
+        PH_TRY(save_bytes(fd, ph_bytes_of(piece, len), path, err));
     }
-    free(piece);
-    return result;
+    return PH_OK;
 }
 
 static int write_file(const struct search *s, const struct ph_record *record,
@@ -187,9 +186,8 @@ static int save(struct search *s, const struct ph_record *record, const struct p
     ph_uuid_format(&record->id, id);
     snprintf(name, sizeof name, "%010llu-%s.%s%s", (unsigned long long)place->offset, id, extension,
              record->is_encrypted ? ".encrypted" : "");
-    int result = s->found->records == 1 ? make_directories(s->store, place->segment, err) : PH_OK;
-    return result == PH_OK ? write_file(s, record, place, path_of(s->store, place->segment, name, path), err)
-                           : result;
+    PH_TRY(s->found->records == 1 ? make_directories(s->store, place->segment, err) : PH_OK);
+    return write_file(s, record, place, path_of(s->store, place->segment, name, path), err);
 }
 
 static int visit(const struct ph_record *record, const struct ph_blob_place *place, void *ctx,

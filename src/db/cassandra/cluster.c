@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/cassandra/cassandra.h"
 #include "db/cassandra/engine.h"
@@ -26,7 +26,7 @@ size_t ph_cassandra_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max)
 {
     const struct ph_cql_session *session = ph_cassandra_session(db);
     const size_t capacity = ph_cql_nodes(session, NULL, 0);
-    struct ph_cql_node *nodes = ph_zalloc((capacity + 1) * sizeof *nodes);
+    PH_LOCAL_HEAP struct ph_cql_node *nodes = ph_zalloc((capacity + 1) * sizeof *nodes);
     const size_t known = ph_cql_nodes(session, nodes, capacity);
     const size_t node_count = known < capacity ? known : capacity;
     size_t count = 0;
@@ -36,7 +36,6 @@ size_t ph_cassandra_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max)
     for (size_t i = 0; i < node_count; i++) {
         count = add_id(out_ids, count, max, nodes[i].datacenter);
     }
-    free(nodes);
     return count;
 }
 

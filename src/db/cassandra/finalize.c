@@ -6,6 +6,7 @@
 #include "db/cassandra/finalize.h"
 
 #include "base/clock.h"
+#include "base/local.h"
 #include "base/thread.h"
 #include "db/cassandra/presence.h"
 #include "db/cassandra/schema.h"
@@ -71,30 +72,26 @@ int ph_cassandra_finalize(struct ph_cql_session *session, const struct ph_cassan
                        "cannot be finalized",
                        keyspace->name);
     }
-    int result = check_tables(session, &found, err);
+    const int result = check_tables(session, &found, err);
     const bool is_finalized = found.finalized_us != 0;
     *out_was_finalized = result == PH_OK && is_finalized && found.allows_deletions;
-    result = result == PH_OK ? await_processes(session, found.name, is_finalized, err) : result;
-    if (result != PH_OK || *out_was_finalized) {
-        return result;
+    PH_TRY(result);
+    PH_TRY(await_processes(session, found.name, is_finalized, err));
+    if (*out_was_finalized) {
+        return PH_OK;
     }
-    result = result == PH_OK ? ph_cassandra_profile_put(session, &found, PH_CASSANDRA_DELETIONS_SUFFIX, err)
-                             : result;
-    if (result == PH_OK) {
-        ph_sleep_ms((PH_CASSANDRA_BRIEF_SECONDS + 1) * 1000); /* until running commands have a row */
-        result = await_processes(session, found.name, is_finalized, err);
-    }
+    PH_TRY(ph_cassandra_profile_put(session, &found, PH_CASSANDRA_DELETIONS_SUFFIX, err));
+    ph_sleep_ms((PH_CASSANDRA_BRIEF_SECONDS + 1) * 1000); /* until running commands have a row */
+    PH_TRY(await_processes(session, found.name, is_finalized, err));
     struct ph_cassandra_remembered now;
-    result = result == PH_OK ? ph_cassandra_remembered_read(session, found.name, &now, err) : result;
-    if (result == PH_OK && !now.refuses_without_deletions) {
-        result = ph_fail(err, PH_EBUSY, "another command changed the settings of keyspace %s: try again",
-                         found.name);
+    PH_TRY(ph_cassandra_remembered_read(session, found.name, &now, err));
+    if (!now.refuses_without_deletions) {
+        return ph_fail(err, PH_EBUSY, "another command changed the settings of keyspace %s: try again",
+                       found.name);
     }
-    if (result == PH_OK && !is_finalized) {
-        result = ph_cassandra_finalized_put(session, found.name, ph_real_us(&ph_clock_system),
-                                            keyspace->derived.is_on_demand, err);
+    if (!is_finalized) {
+        PH_TRY(ph_cassandra_finalized_put(session, found.name, ph_real_us(&ph_clock_system),
+                                          keyspace->derived.is_on_demand, err));
     }
-    return result == PH_OK
-               ? ph_cassandra_setting_put(session, found.name, PH_CASSANDRA_DELETIONS, "true", err)
-               : result;
+    return ph_cassandra_setting_put(session, found.name, PH_CASSANDRA_DELETIONS, "true", err);
 }

@@ -2,6 +2,7 @@
 /* As in finalize.c, the presence rows are checked before and after the lock-out, because an older process may start in between. */
 #include "db/cassandra/holds.h"
 
+#include "base/local.h"
 #include "db/cassandra/engine.h"
 #include "db/optional.h"
 #include "net/pool.h"
@@ -13,14 +14,14 @@ static const char USED_SETTING[] = "holds_used";
 static int check_processes(const struct ph_cassandra *engine, struct ph_error *err)
 {
     struct ph_cassandra_laggards laggards;
-    const int result = ph_cassandra_presence_laggards(engine->session, engine->keyspace.name, &laggards, err);
-    return result == PH_OK && laggards.without_holds[0] != '\0'
+    PH_TRY(ph_cassandra_presence_laggards(engine->session, engine->keyspace.name, &laggards, err));
+    return laggards.without_holds[0] != '\0'
                ? ph_fail(
                      err, PH_EBUSY,
                      "%.60s runs a release that ignores holds: upgrade or stop it first. A killed process "
                      "stays listed for two minutes.",
                      laggards.without_holds)
-               : result;
+               : PH_OK;
 }
 
 /* Only `schema finalize` locks out 0.2.0, because the servers must first agree on the new tables. */
@@ -35,24 +36,20 @@ int ph_cassandra_lock_out(struct ph_db *db, enum ph_release oldest, struct ph_er
     if (oldest > PH_RELEASE_0_2) {
         return ph_fail(err, PH_EDENIED, "0.2.0 can open the keyspace: run `posthouse schema finalize`");
     }
-    int result = ph_cassandra_remembered_read(engine->session, engine->keyspace.name, &remembered, err);
-    if (result == PH_OK && remembered.finalized_us == 0) {
+    PH_TRY(ph_cassandra_remembered_read(engine->session, engine->keyspace.name, &remembered, err));
+    if (remembered.finalized_us == 0) {
         return ph_fail(err, PH_EDENIED, "holds need a finalized keyspace: run `posthouse schema finalize`");
     }
-    if (result == PH_OK && remembered.profile != engine->keyspace.profile) {
+    if (remembered.profile != engine->keyspace.profile) {
         return ph_cassandra_fail_outdated(err);
     }
-    if (result == PH_OK && !remembered.admits_holds) {
-        result = check_processes(engine, err);
-        result = result == PH_OK ? ph_cassandra_profile_put(engine->session, &engine->keyspace,
-                                                            PH_CASSANDRA_HOLDS_SUFFIX, err)
-                                 : result;
+    if (!remembered.admits_holds) {
+        PH_TRY(check_processes(engine, err));
+        PH_TRY(ph_cassandra_profile_put(engine->session, &engine->keyspace, PH_CASSANDRA_HOLDS_SUFFIX, err));
     }
-    result = result == PH_OK ? check_processes(engine, err) : result;
-    if (result == PH_OK) {
-        atomic_store(&db->oldest_release, oldest);
-    }
-    return result;
+    PH_TRY(check_processes(engine, err));
+    atomic_store(&db->oldest_release, oldest);
+    return PH_OK;
 }
 
 int ph_cassandra_admit_holds(struct ph_db *db, struct ph_error *err)

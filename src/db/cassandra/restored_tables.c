@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "base/local.h"
+
 enum { TEXT_BYTES = 160 };
 
 enum condition { ALWAYS, LOCAL_USERS, OWN_CONTENT, JAMES_CONTENT, UID_COUNTERS };
@@ -64,11 +66,8 @@ int ph_cassandra_restored_tables_check(struct ph_cql_session *session,
     bool is_complete = true;
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         bool is_missing = false;
-        const int result = applies(&rules[i], tables)
-                               ? is_broken(session, tables->keyspace->name, &rules[i], &is_missing, err)
-                               : PH_OK;
-        if (result != PH_OK) {
-            return result;
+        if (applies(&rules[i], tables)) {
+            PH_TRY(is_broken(session, tables->keyspace->name, &rules[i], &is_missing, err));
         }
         if (is_missing) {
             char text[TEXT_BYTES];

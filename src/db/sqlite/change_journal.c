@@ -14,6 +14,7 @@
 
 #include "base/buf.h"
 #include "base/hash.h"
+#include "base/local.h"
 #include "db/sqlite/engine.h"
 #include "db/trusted_date.h"
 
@@ -258,7 +259,7 @@ static int read_state_of(struct ph_db *db, struct state *out_state, struct ph_er
 
 int ph_change_journal_keep(struct ph_db *db, const char *const *tables, size_t count, struct ph_error *err)
 {
-    struct ph_buf sql = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(sql, SIZE_MAX);
     struct state state = {0};
     put_definition(&sql, tables, count);
     struct keeping keeping = {.hook.done = create_or_renew,
@@ -266,21 +267,17 @@ int ph_change_journal_keep(struct ph_db *db, const char *const *tables, size_t c
                               .sql = ph_buf_cstr(&sql),
                               .definition = ph_hash_bytes(ph_buf_view(&sql)),
                               .err = err};
-    int result = read_state_of(db, &state, err);
-    if (result == PH_OK &&
-        (!state.is_intact || state.definition != keeping.definition ||
-         !ph_is_recent(state.asked_s * 1000, now_s(db) * 1000, RENEW_SECONDS * INT64_C(1000)))) {
-        struct ph_arena arena;
+    PH_TRY(read_state_of(db, &state, err));
+    if (!state.is_intact || state.definition != keeping.definition ||
+        !ph_is_recent(state.asked_s * 1000, now_s(db) * 1000, RENEW_SECONDS * INT64_C(1000))) {
+        PH_LOCAL_ARENA(arena);
         struct ph_plan plan;
-        ph_arena_init(&arena, 0);
         ph_plan_init(&plan, &arena);
         ph_plan_hook_add(&plan, &keeping.hook);
-        result = ph_db_apply(db, &plan, err);
-        result = result == PH_OK ? keeping.result : result;
-        ph_arena_fini(&arena);
+        PH_TRY(ph_db_apply(db, &plan, err));
+        PH_TRY(keeping.result);
     }
-    ph_buf_fini(&sql);
-    return result;
+    return PH_OK;
 }
 
 /* ---- Reading ---- */

@@ -2,6 +2,7 @@
 /* Wipes the store's database (wipe.h). Each step runs on the writer's thread, as the hook of an empty plan. */
 #include "db/erase.h"
 
+#include "base/local.h"
 #include "db/sqlite/log_file.h"
 #include "db/sqlite/wipe.h"
 #include "db/statement_ids.h"
@@ -65,14 +66,12 @@ static void stop_watching(struct ph_plan *plan, struct ph_plan_hook *hook, int p
 /* The plan's own result does not matter: the hook runs in any case. */
 static void run_on_writer(struct run *run, void (*work)(struct ph_plan *, struct ph_plan_hook *, int))
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     run->hook = (struct ph_plan_hook){.done = work};
     ph_plan_hook_add(&plan, &run->hook);
     (void)!ph_db_apply(run->writer->db, &plan, &(struct ph_error){0});
-    ph_arena_fini(&arena);
 }
 
 /* Checkpoints without blocking writes, and reports whether the rest is short. It leaves errors for the step to report. */

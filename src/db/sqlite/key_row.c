@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The key row (db/key_row.h) and the lock-out (db/lock_out.h). Neither is a named statement: not every store has the table `settings`,
  * and a pragma takes no parameter. */
+#include "base/local.h"
 #include "db/sqlite/engine.h"
 
 int ph_sqlite_key_row_get(struct ph_db *db, struct ph_db_key_row *out_row, struct ph_error *err)
@@ -44,16 +45,14 @@ static void run_change(struct ph_plan *plan, struct ph_plan_hook *hook, int plan
 
 static int apply_change(struct ph_db *db, struct change *change)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     change->hook.done = run_change;
     change->engine = (struct ph_sqlite *)db;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_plan_hook_add(&plan, &change->hook);
-    const int result = ph_db_apply(db, &plan, change->err);
-    ph_arena_fini(&arena);
-    return result == PH_OK ? change->result : result;
+    PH_TRY(ph_db_apply(db, &plan, change->err));
+    return change->result;
 }
 
 int ph_sqlite_key_row_replace(struct ph_db *db, const char *before, const char *after, bool *out_is_applied,

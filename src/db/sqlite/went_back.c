@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/arena.h"
+#include "base/local.h"
 #include "db/restored.h"
 #include "db/sqlite/engine.h"
 
@@ -217,18 +218,15 @@ static int record_issued(struct skipping *s)
 {
     struct ph_issued issued = {ph_restored_next_uid(0, 0, s->floor), ph_restored_next_modseq(0, 0, s->floor)};
     const uint64_t uid_limit = issued.uid + (ORDINARY_ALLOWANCES * ph_restored_uids(0));
-    int result =
-        read_highest(s, "messageCounter", "nextUid",
-                     uid_limit < PH_RESTORED_UID_LAST ? uid_limit : PH_RESTORED_UID_LAST, &issued.uid);
-    result = result == PH_OK ? read_highest(s, "modseq", "nextModseq",
-                                            issued.modseq + (ORDINARY_ALLOWANCES * ph_restored_modseqs(0)),
-                                            &issued.modseq)
-                             : result;
-    result = result == PH_OK ? ph_issued_raise(s->directory, issued, s->err) : result;
+    PH_TRY(read_highest(s, "messageCounter", "nextUid",
+                        uid_limit < PH_RESTORED_UID_LAST ? uid_limit : PH_RESTORED_UID_LAST, &issued.uid));
+    PH_TRY(read_highest(s, "modseq", "nextModseq",
+                        issued.modseq + (ORDINARY_ALLOWANCES * ph_restored_modseqs(0)), &issued.modseq));
+    PH_TRY(ph_issued_raise(s->directory, issued, s->err));
     const char *sql = ph_arena_printf(
         &s->arena, "INSERT OR REPLACE INTO taskprogress (name, updated) VALUES ('" ISSUED_ROW "', %llu)",
         (unsigned long long)issued.modseq);
-    return result == PH_OK ? exec_on(s, "taskprogress", sql) : result;
+    return exec_on(s, "taskprogress", sql);
 }
 
 /* After a failure, closing the connection rolls the transaction back. */
@@ -290,11 +288,10 @@ int ph_sqlite_skip_if_replaced(struct ph_db *db, const char *directory, struct p
                    "' AND updated >= %llu)",
                    (unsigned long long)issued.modseq);
     struct ph_sqlite_connection *store = &((struct ph_sqlite *)db)->writer.connection;
-    int result = read_number(store, sql, &is_older, err);
-    result =
-        is_older != 0 ? read_number(store, "SELECT 1 FROM mailbox LIMIT 1", &has_mailboxes, err) : result;
-    if (result != PH_OK || is_older == 0) {
-        return result;
+    const int result = read_number(store, sql, &is_older, err);
+    PH_TRY(is_older != 0 ? read_number(store, "SELECT 1 FROM mailbox LIMIT 1", &has_mailboxes, err) : result);
+    if (is_older == 0) {
+        return PH_OK;
     }
     /* A new store, such as a mirror that starts again, has issued nothing. */
     (void)snprintf(sql, sizeof sql,

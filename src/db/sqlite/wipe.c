@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/sqlite/page_layout.h"
 
@@ -154,9 +155,7 @@ static int wipe_chain(struct ph_page_wipe *w, uint32_t owner, struct ph_page_cha
     while (left / capacity < w->page_count && is_allocated(w, page)) {
         const int result = read_page(w, page);
         w->step->read_bytes += w->page_bytes;
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(result);
         const uint32_t next = ph_page_u32(w->page);
         if (left <= capacity) {
             return next == 0 ? zero_from(w, page, POINTER_BYTES + (size_t)left) : fail_damaged(w, page);
@@ -205,10 +204,10 @@ static int wipe_page(struct ph_page_wipe *w, uint32_t page)
 /* SQLite frees a page by writing only its trunk, so the leaves of a written trunk count as written. */
 static int read_trunk(struct ph_page_wipe *w, uint32_t trunk)
 {
-    const int result = is_allocated(w, trunk) ? read_page(w, trunk) : fail_damaged(w, trunk);
-    if (result != PH_OK) {
-        return result;
+    if (!is_allocated(w, trunk)) {
+        return fail_damaged(w, trunk);
     }
+    PH_TRY(read_page(w, trunk));
     if (leaf_count(w) > (w->page_bytes - TRUNK_HEADER_BYTES) / POINTER_BYTES) {
         return fail_damaged(w, trunk);
     }
@@ -230,10 +229,7 @@ static int read_freelist(struct ph_page_wipe *w, const uint8_t *header)
 {
     uint64_t count = 0;
     for (uint32_t trunk = ph_page_u32(header + TRUNK_AT); trunk != 0; trunk = ph_page_u32(w->page)) {
-        const int result = read_trunk(w, trunk);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(read_trunk(w, trunk));
         count += 1 + leaf_count(w);
     }
     return count == ph_page_u32(header + FREE_COUNT_AT) ? PH_OK : fail_damaged(w, 1);
@@ -241,10 +237,7 @@ static int read_freelist(struct ph_page_wipe *w, const uint8_t *header)
 
 static int read_header(struct ph_page_wipe *w, uint8_t header[PH_PAGE_FILE_HEADER_BYTES])
 {
-    const int result = check_io(w, w->file->pMethods->xRead(w->file, header, PH_PAGE_FILE_HEADER_BYTES, 0));
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(check_io(w, w->file->pMethods->xRead(w->file, header, PH_PAGE_FILE_HEADER_BYTES, 0)));
     const size_t size = (size_t)header[PAGE_SIZE_AT] << 8 | header[PAGE_SIZE_AT + 1];
     w->page_bytes = size == 1 ? PH_PAGE_BYTES_MAX : size;
     w->page_count = ph_page_u32(header + PAGE_COUNT_AT);
@@ -307,8 +300,8 @@ static int sync_files(const struct ph_page_wipe *w)
 {
     sqlite3_file *log = NULL;
     (void)sqlite3_file_control(w->writer->handle, "main", SQLITE_FCNTL_JOURNAL_POINTER, (void *)&log);
-    const int result = check_io(w, w->file->pMethods->xSync(w->file, SQLITE_SYNC_NORMAL));
-    return result == PH_OK ? check_io(w, log->pMethods->xSync(log, SQLITE_SYNC_NORMAL)) : result;
+    PH_TRY(check_io(w, w->file->pMethods->xSync(w->file, SQLITE_SYNC_NORMAL)));
+    return check_io(w, log->pMethods->xSync(log, SQLITE_SYNC_NORMAL));
 }
 
 static int wipe_locked(struct ph_page_wipe *w, uint64_t budget_bytes)

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "net/front/descriptors.h"
@@ -55,16 +56,15 @@ static void run_loop(void *arg)
 static int start_loops(struct front *front, struct ph_error *err)
 {
     front->loops = ph_zalloc(front->process->threads * sizeof *front->loops);
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < front->process->threads; i++) {
+    for (unsigned i = 0; i < front->process->threads; i++) {
         struct loop *loop = &front->loops[i];
-        result = ph_relay_tools_init(&loop->tools, &front->certificates, err);
-        result = result == PH_OK ? ph_thread_start(&loop->thread, "relay", run_loop, loop, err) : result;
-        while (result == PH_OK && loop->rounds == 0) {
+        PH_TRY(ph_relay_tools_init(&loop->tools, &front->certificates, err));
+        PH_TRY(ph_thread_start(&loop->thread, "relay", run_loop, loop, err));
+        while (loop->rounds == 0) {
             ph_sleep_us(100); /* a starting thread makes calls that the sandbox forbids */
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* Stays silent while a thread is stuck, so that the core replaces this process. */
@@ -77,12 +77,11 @@ static void report(struct front *front)
         is_alive = is_alive && (rounds % 2 == 1 || rounds != loop->rounds_seen);
         loop->rounds_seen = rounds;
     }
-    struct ph_buf packet = PH_BUF(PH_FRAME_HEADER_BYTES);
+    PH_LOCAL_BUF(packet, PH_FRAME_HEADER_BYTES);
     ph_frame_put(&packet, PH_FRAME_ALIVE, PH_FRONT_VERSION, PH_BYTES(""));
     if (is_alive) {
         (void)send(front->process->control_fd, packet.ptr, packet.len, MSG_NOSIGNAL | MSG_DONTWAIT);
     }
-    ph_buf_fini(&packet);
 }
 
 /* ---- Settings ---- */
@@ -185,11 +184,11 @@ static int take_packet(struct front *front, struct ph_error *err)
         return PH_OK;
     }
     ph_buf_bytes(&front->settings, frame.payload);
-    const int result = frame.number == 0 ? PH_OK : apply_settings(front, err);
-    if (result == PH_OK && frame.number != 0) {
+    PH_TRY(frame.number == 0 ? PH_OK : apply_settings(front, err));
+    if (frame.number != 0) {
         front->has_settings = true;
     }
-    return result;
+    return PH_OK;
 }
 
 /* OpenSSL and the C library read their files at the first use. */

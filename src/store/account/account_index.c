@@ -2,6 +2,7 @@
 /* The mark of completeness is a row of the index itself, so a table that was truncated or not restored is never trusted. */
 #include "store/account/account_index.h"
 
+#include "base/local.h"
 #include "db/optional.h"
 #include "db/statement_ids.h"
 
@@ -33,7 +34,7 @@ int ph_store_index_read(struct ph_db *db, const struct ph_index_range *range, st
     const struct ph_value first = range->after.len > 0 ? text_of(range->after, PH_BYTES("\x01"), arena)
                                                        : text_of(range->prefix, PH_BYTES(""), arena);
     const struct ph_value last = text_of(range->prefix, PH_BYTES("\xf4\x8f\xbf\xbf"), arena);
-    struct ph_rows *rows = NULL;
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     int result = ph_db_query(db, &rows, err, PH_STMT_ACCOUNT_INDEX_GET, ph_text_str(range->kind),
                              ph_text(range->scope), first, last,
                              ph_i64(range->limit == 0 ? INT32_MAX : (int64_t)range->limit));
@@ -42,7 +43,6 @@ int ph_store_index_read(struct ph_db *db, const struct ph_index_range *range, st
                                              column(rows, 2, arena)};
         ph_array_push(&entries->list, entry);
     }
-    ph_rows_end(&rows);
     return result;
 }
 
@@ -83,8 +83,7 @@ int ph_store_index_verify(struct ph_db *db, ph_index_check *check, struct ph_ind
                           struct ph_error *err)
 {
     struct verifying v = {.entries = entries->list.items};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_db_read *reads = ph_arena_alloc(&arena, VERIFY_READS_MAX * sizeof *reads);
     struct ph_value *params = ph_arena_alloc(&arena, (size_t)VERIFY_READS_MAX * PARAMS_MAX * sizeof *params);
     int result = PH_OK;
@@ -96,7 +95,6 @@ int ph_store_index_verify(struct ph_db *db, ph_index_check *check, struct ph_ind
         result = ph_db_query_each(db, reads, count, NULL, keep_if_found, &v, err);
     }
     entries->list.count = v.kept;
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -154,18 +152,12 @@ int ph_store_index_fill(struct ph_db *db, struct ph_error *err)
     if (!is_maintained(db)) {
         return PH_OK;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < sizeof sources / sizeof sources[0]; i++) {
-        result = fill_from(db, &sources[i], &plan, err);
+    for (size_t i = 0; i < sizeof sources / sizeof sources[0]; i++) {
+        PH_TRY(fill_from(db, &sources[i], &plan, err));
     }
-    if (result == PH_OK) {
-        ph_plan_add_values(&plan, PH_STAGE_TRUTH, PH_STMT_ACCOUNT_INDEX_COMPLETE, 0, NULL, 0);
-        result = flush(db, &plan, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    ph_plan_add_values(&plan, PH_STAGE_TRUTH, PH_STMT_ACCOUNT_INDEX_COMPLETE, 0, NULL, 0);
+    return flush(db, &plan, err);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/james_limit.h"
 
+#include "base/local.h"
 #include "db/james_tables.h"
 #include "db/statement_ids.h"
 #include "store/account/quota_limit-private.h"
@@ -91,35 +92,30 @@ static void build_reads(struct ph_arena *arena, enum ph_quota_scope scope, struc
 static int read_name(struct ph_db *db, enum ph_quota_scope scope, struct ph_bytes name,
                      struct merged *out_merged, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 512};
     struct ph_db_read reads[READS_PER_NAME];
-    ph_arena_init(&arena, 512);
     *out_merged = (struct merged){0};
     build_reads(&arena, scope, name, reads);
-    int result = ph_db_query_each(db, reads, READS_PER_NAME, NULL, take_rows, out_merged, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_query_each(db, reads, READS_PER_NAME, NULL, take_rows, out_merged, err);
 }
 
 int ph_james_limits_get(struct ph_db *db, struct ph_bytes user,
                         struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT], struct ph_error *err)
 {
     enum { READ_COUNT = PH_QUOTA_SCOPE_COUNT * READS_PER_NAME };
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 1024};
     struct ph_db_read reads[READ_COUNT];
     struct merged merged[PH_QUOTA_SCOPE_COUNT] = {0};
     const size_t at = ph_bytes_find(user, '@');
     const struct ph_bytes domain = ph_bytes_from(user, at < user.len ? at + 1 : at);
-    ph_arena_init(&arena, 1024);
     for (unsigned scope = 0; scope < PH_QUOTA_SCOPE_COUNT; scope++) {
         build_reads(&arena, scope, scope == PH_QUOTA_DOMAIN ? domain : user,
                     &reads[(size_t)scope * READS_PER_NAME]);
     }
-    int result = ph_db_query_each(db, reads, READ_COUNT, NULL, take_rows, merged, err);
+    const int result = ph_db_query_each(db, reads, READ_COUNT, NULL, take_rows, merged, err);
     for (unsigned scope = 0; scope < PH_QUOTA_SCOPE_COUNT; scope++) {
         out_limits[scope] = merged[scope].limits;
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -139,8 +135,8 @@ static int list_old_row(const struct ph_quota_limit_row *row, void *ctx)
     struct listing *listing = ctx;
     struct merged merged;
     listing->has_old_rows = true;
-    int result = read_name(listing->db, row->scope, row->name, &merged, listing->err);
-    return result != PH_OK || merged.is_in_james ? result : listing->each(row, listing->ctx);
+    PH_TRY(read_name(listing->db, row->scope, row->name, &merged, listing->err));
+    return merged.is_in_james ? PH_OK : listing->each(row, listing->ctx);
 }
 
 static int list_james_row(const struct listing *listing, enum ph_quota_scope scope,
@@ -155,12 +151,12 @@ static int list_james_row(const struct listing *listing, enum ph_quota_scope sco
         return PH_OK;
     }
     name = ph_bytes_from(name, scope == PH_QUOTA_USER ? prefix.len : scope == PH_QUOTA_GLOBAL ? name.len : 0);
-    int result = listing->has_old_rows ? read_name(listing->db, scope, name, &merged, listing->err) : PH_OK;
-    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    PH_TRY(listing->has_old_rows ? read_name(listing->db, scope, name, &merged, listing->err) : PH_OK);
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         const struct ph_quota_limit_row row = {scope, name, type, merged.limits.max[type]};
-        result = merged.limits.is_set[type] ? listing->each(&row, listing->ctx) : PH_OK;
+        PH_TRY(merged.limits.is_set[type] ? listing->each(&row, listing->ctx) : PH_OK);
     }
-    return result;
+    return PH_OK;
 }
 
 static int list_scope(const struct listing *listing, enum ph_quota_scope scope)
@@ -184,11 +180,11 @@ int ph_james_limits_list(struct ph_db *db, int (*each)(const struct ph_quota_lim
                          void *ctx, struct ph_error *err)
 {
     struct listing listing = {.db = db, .each = each, .ctx = ctx, .err = err};
-    int result = ph_store_quota_limit_rows(db, list_old_row, &listing, err);
-    for (unsigned scope = 0; result == PH_OK && scope < PH_QUOTA_SCOPE_COUNT; scope++) {
-        result = list_scope(&listing, scope);
+    PH_TRY(ph_store_quota_limit_rows(db, list_old_row, &listing, err));
+    for (unsigned scope = 0; scope < PH_QUOTA_SCOPE_COUNT; scope++) {
+        PH_TRY(list_scope(&listing, scope));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Writing ---- */
@@ -212,16 +208,13 @@ void ph_store_limit_set(const struct ph_db *db, struct ph_plan *plan, enum ph_qu
 int ph_store_james_limit_move(struct ph_db *db, const struct ph_quota_limit_row *row, struct ph_error *err)
 {
     struct merged merged;
-    int result = read_name(db, row->scope, row->name, &merged, err);
-    if (result != PH_OK || !merged.limits.is_set[row->type]) {
-        return result;
+    PH_TRY(read_name(db, row->scope, row->name, &merged, err));
+    if (!merged.limits.is_set[row->type]) {
+        return PH_OK;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_limit_set(db, &plan, row->scope, row->name, row->type, &merged.limits.max[row->type]);
-    result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/change_log.h"
 
-#include <stdlib.h>
-
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/statement_ids.h"
 
@@ -58,8 +57,8 @@ int ph_store_change_log_newest(struct ph_db *db, const struct ph_uuid *account, 
                                struct ph_change_window *windows, size_t count, struct ph_error *err)
 {
     enum { PARAMS = 3 };
-    struct ph_value *params = ph_alloc((count + 1) * PARAMS * sizeof *params);
-    struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
+    PH_LOCAL_HEAP struct ph_value *params = ph_alloc((count + 1) * PARAMS * sizeof *params);
+    PH_LOCAL_HEAP struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
     for (size_t i = 0; i < count; i++) {
         struct ph_value *own = params + (i * PARAMS);
         own[0] = ph_uuid_value(account);
@@ -67,10 +66,7 @@ int ph_store_change_log_newest(struct ph_db *db, const struct ph_uuid *account, 
         own[2] = ph_i64((int64_t)from_us);
         reads[i] = (struct ph_db_read){PH_STMT_CHANGE_LOG_NEWEST, PARAMS, own};
     }
-    const int result = ph_db_query_each(db, reads, count, NULL, take_window, windows, err);
-    free(reads);
-    free(params);
-    return result;
+    return ph_db_query_each(db, reads, count, NULL, take_window, windows, err);
 }
 
 int ph_store_change_log_range(struct ph_db *db, const struct ph_uuid *account, uint32_t lane,
@@ -113,17 +109,16 @@ static int find_incomplete(struct ph_rows *rows, size_t index, void *ctx, struct
 int ph_store_change_log_catch_up(struct ph_db *db, const struct ph_uuid *messages, size_t count,
                                  bool *has_incomplete, struct ph_error *err)
 {
-    struct ph_value *params = ph_alloc((count + 1) * sizeof *params);
-    struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
+    PH_LOCAL_HEAP struct ph_value *params = ph_alloc((count + 1) * sizeof *params);
+    PH_LOCAL_HEAP struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
     for (size_t i = 0; i < count; i++) {
         params[i] = ph_uuid_value(&messages[i]);
         reads[i] = (struct ph_db_read){PH_STMT_CHANGE_LOG_CATCH_UP, 1, &params[i]};
     }
-    const int result =
-        count == 0 ? PH_OK : ph_db_query_each(db, reads, count, NULL, find_incomplete, has_incomplete, err);
-    free(reads);
-    free(params);
-    return result;
+    if (count != 0) {
+        return ph_db_query_each(db, reads, count, NULL, find_incomplete, has_incomplete, err);
+    }
+    return PH_OK;
 }
 
 /* Reads COLUMN of the only row of STMT; 0 if there is none. */

@@ -5,6 +5,7 @@
 #include <endian.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/optional.h"
 #include "db/statement_ids.h"
@@ -165,15 +166,12 @@ int ph_store_deletion_list(struct ph_db *db, const struct ph_uuid *mailboxes, si
     if (count == 0 || !ph_store_has_deletions(db)) {
         return PH_OK;
     }
-    struct ph_value *params = ph_alloc(count * sizeof *params);
-    struct ph_db_read *reads = ph_alloc(count * sizeof *reads);
+    PH_LOCAL_HEAP struct ph_value *params = ph_alloc(count * sizeof *params);
+    PH_LOCAL_HEAP struct ph_db_read *reads = ph_alloc(count * sizeof *reads);
     for (size_t i = 0; i < count; i++) {
         reads[i] = list_read(&mailboxes[i], is_sure, &params[i]);
     }
-    const int result = ph_db_query_each(db, reads, count, NULL, take_list, out, err);
-    free(reads);
-    free(params);
-    return result;
+    return ph_db_query_each(db, reads, count, NULL, take_list, out, err);
 }
 
 int ph_store_deletion_walk(struct ph_db *db, struct ph_deletions *out, struct ph_error *err)
@@ -218,16 +216,13 @@ int ph_store_query_with_deletions(struct ph_db *db, const struct ph_uuid *mailbo
         return ph_db_query_each(db, reads, count, NULL, each, ctx, err);
     }
     struct query query = {mailbox_count, out, each, ctx};
-    struct ph_value *params = ph_alloc(mailbox_count * sizeof *params);
-    struct ph_db_read *all = ph_alloc((mailbox_count + count) * sizeof *all);
+    PH_LOCAL_HEAP struct ph_value *params = ph_alloc(mailbox_count * sizeof *params);
+    PH_LOCAL_HEAP struct ph_db_read *all = ph_alloc((mailbox_count + count) * sizeof *all);
     for (size_t i = 0; i < mailbox_count; i++) {
         all[i] = list_read(&mailboxes[i], is_sure, &params[i]);
     }
     memcpy(all + mailbox_count, reads, count * sizeof *reads);
-    const int result = ph_db_query_each(db, all, mailbox_count + count, NULL, take_query, &query, err);
-    free(all);
-    free(params);
-    return result;
+    return ph_db_query_each(db, all, mailbox_count + count, NULL, take_query, &query, err);
 }
 
 bool ph_deletions_hide(const struct ph_deletions *deletions, const struct ph_uuid *mailbox,
@@ -304,8 +299,7 @@ static int take_found(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
 
 int ph_store_deletion_find(struct ph_db *db, const struct ph_deletion_search *search, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_value listing[] = {ph_uuid_value(search->mailbox), ph_i64((int64_t)search->first),
                                  ph_i64((int64_t)search->last), ph_i64((int64_t)search->limit)};
     struct ph_value maildrop[] = {listing[0], ph_null()};
@@ -323,8 +317,5 @@ int ph_store_deletion_find(struct ph_db *db, const struct ph_deletion_search *se
         maildrop[1] = ph_list(search->ids, sizeof *search->ids, search->count, &arena);
     }
     struct ph_deletion_search context = *search;
-    const int result =
-        ph_db_query_each(db, reads, search->ids != NULL ? 2 : 1, NULL, take_found, &context, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_query_each(db, reads, search->ids != NULL ? 2 : 1, NULL, take_found, &context, err);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/node_list.h"
 
+#include "base/local.h"
 #include "db/statement_ids.h"
 
 static void read_text(const struct ph_rows *rows, unsigned column, char out[PH_NODE_TEXT_MAX])
@@ -51,31 +52,25 @@ int ph_store_node_list(struct ph_db *db, ph_node_rows *out_rows, struct ph_error
 int ph_store_node_put(struct ph_db *db, const struct ph_node_row *row, unsigned ttl_seconds,
                       struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_plan_add(&plan, PH_STAGE_TRUTH, PH_STMT_CLUSTER_NODE_PUT, ph_uuid_value(&row->id),
                 ph_text_str(row->hostname), ph_text_str(row->datacenter), ph_text_str(row->address),
                 ph_blob(ph_bytes_of(row->secret, sizeof row->secret)), ph_i64((int64_t)row->heartbeat),
                 ph_bool(row->is_server), ph_i64(ttl_seconds));
-    int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }
 
 int ph_store_push_notice_put(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes user,
                              struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_plan_add(&plan, PH_STAGE_TRUTH, PH_STMT_PUSH_NOTICE_PUT, ph_uuid_value(id), ph_text(user),
                 ph_i64(PH_PUSH_NOTICE_SECONDS));
-    int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }
 
 int ph_store_push_notice_list(struct ph_db *db, int (*each)(struct ph_bytes user, void *ctx), void *ctx,

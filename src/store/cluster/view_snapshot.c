@@ -3,6 +3,7 @@
 
 #include <endian.h>
 
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "store/mailbox/index_entries.h"
 
@@ -100,10 +101,10 @@ static int take_part(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
     struct reading *reading = ctx;
     struct ph_bytes data;
     ph_arena_reset(&reading->arena);
-    int result = take_data(rows, &reading->arena, &data, err);
-    return result == PH_OK && !read_part(reading, data)
+    PH_TRY(take_data(rows, &reading->arena, &data, err));
+    return !read_part(reading, data)
                ? ph_fail(err, PH_ECORRUPT, "viewsnapshot: a part is missing, damaged or replaced")
-               : result;
+               : PH_OK;
 }
 
 int ph_store_snapshot_each(struct ph_db *db, const struct ph_uuid *mailbox,
@@ -135,15 +136,13 @@ int ph_store_snapshot_each(struct ph_db *db, const struct ph_uuid *mailbox,
 /* The header is written last. */
 static bool put_part(struct ph_plan *plan, const struct ph_uuid *mailbox, uint64_t part, struct ph_bytes data)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_bytes stored = ph_index_entries_compress(data, &arena);
     const bool fits = stored.len > 0 && stored.len <= PART_BYTES_MAX;
     if (fits) {
         ph_plan_add(plan, part == 0 ? PH_STAGE_END : PH_STAGE_PROJECTION, PH_STMT_VIEW_SNAPSHOT_PUT,
                     ph_uuid_value(mailbox), ph_i64((int64_t)part), ph_blob(stored));
     }
-    ph_arena_fini(&arena);
     return fits;
 }
 
@@ -159,7 +158,7 @@ bool ph_store_snapshot_put(struct ph_plan *plan, const struct ph_uuid *mailbox,
                                   htole64(snapshot->scanned_ms),
                                   htole64(snapshot->passed_ms),
                                   snapshot->id};
-    struct ph_buf data = PH_BUF(PH_INDEX_ENTRIES_BYTES_MAX);
+    PH_LOCAL_BUF(data, PH_INDEX_ENTRIES_BYTES_MAX);
     bool fits = put_part(plan, mailbox, 0, ph_bytes_of(&header, sizeof header));
     for (uint64_t part = 1, done = 0; fits && done < snapshot->messages; part++) {
         ph_buf_clear(&data);
@@ -175,7 +174,6 @@ bool ph_store_snapshot_put(struct ph_plan *plan, const struct ph_uuid *mailbox,
         }
         fits = !data.has_overflowed && put_part(plan, mailbox, part, ph_buf_view(&data));
     }
-    ph_buf_fini(&data);
     return fits;
 }
 

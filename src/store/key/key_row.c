@@ -6,6 +6,8 @@
 
 #include <sodium.h>
 
+#include "base/local.h"
+
 static const char CONTEXT[] = "data key";
 static const char VERSION[] = "1";
 
@@ -81,8 +83,8 @@ int ph_key_row_parse(const struct ph_db_key_row *stored, struct ph_key_row *out_
 int ph_key_row_read(struct ph_db *db, struct ph_key_row *out_row, struct ph_error *err)
 {
     struct ph_db_key_row stored;
-    const int result = ph_db_key_row_get(db, &stored, err);
-    return result == PH_OK ? ph_key_row_parse(&stored, out_row, err) : result;
+    PH_TRY(ph_db_key_row_get(db, &stored, err));
+    return ph_key_row_parse(&stored, out_row, err);
 }
 
 /* ---- Keys ---- */
@@ -101,11 +103,10 @@ static void append(struct ph_key_row *row, const struct ph_master_key *key,
                    const uint8_t data_key[PH_CIPHER_KEY_BYTES])
 {
     struct ph_key_slot *slot = &row->slots[row->count++];
-    struct ph_cipher *cipher = ph_cipher_new(key->bytes, &ph_rand_system);
+    PH_LOCAL(ph_cipher_free) struct ph_cipher *cipher = ph_cipher_new(key->bytes, &ph_rand_system);
     memcpy(slot->fingerprint, key->fingerprint, sizeof slot->fingerprint);
     ph_cipher_encrypt(cipher, ph_bytes_str(CONTEXT), ph_bytes_of(data_key, PH_CIPHER_KEY_BYTES),
                       slot->data_key);
-    ph_cipher_free(&cipher);
 }
 
 static int fail_other_key(const struct ph_key_row *row, const struct ph_master_key *key, const char *owner,
@@ -215,10 +216,8 @@ int ph_key_row_remove(struct ph_key_row *row, const struct ph_master_key *curren
             "and restart every server",
             fingerprint);
     }
-    const int result = check_current(row, current, err);
-    if (result == PH_OK) {
-        row->count--;
-        memmove(&row->slots[at], &row->slots[at + 1], (row->count - at) * sizeof row->slots[0]);
-    }
-    return result;
+    PH_TRY(check_current(row, current, err));
+    row->count--;
+    memmove(&row->slots[at], &row->slots[at + 1], (row->count - at) * sizeof row->slots[0]);
+    return PH_OK;
 }
