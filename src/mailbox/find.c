@@ -2,6 +2,7 @@
 /*
  * Resolves a mailbox name to its row, through the path cache. No rights are checked here.
  */
+#include "base/local.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
@@ -25,12 +26,10 @@ void ph_mailbox_row_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, st
 static int not_found(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
                      struct ph_error *err)
 {
-    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(shown, SIZE_MAX);
     ph_mailbox_name_format(name, ph_mailboxes_separator(mailboxes), &shown);
-    int result = ph_fail(err, PH_ENOTFOUND, "mailbox %s of %.*s does not exist", ph_buf_cstr(&shown),
-                         (int)user.len, (const char *)user.ptr);
-    ph_buf_fini(&shown);
-    return result;
+    return ph_fail(err, PH_ENOTFOUND, "mailbox %s of %.*s does not exist", ph_buf_cstr(&shown), (int)user.len,
+                   (const char *)user.ptr);
 }
 
 static int resolve(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name, bool is_now,
@@ -65,11 +64,9 @@ static int resolve(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct 
 static int find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name, bool is_now,
                 struct ph_mailbox_row *out_row, bool *out_exists, struct ph_error *err)
 {
-    const int result = resolve(mailboxes, user, name, is_now, out_row, out_exists, err);
-    if (result == PH_OK) {
-        ph_change_log_note_owner(mailboxes, &out_row->id, user);
-    }
-    return result;
+    PH_TRY(resolve(mailboxes, user, name, is_now, out_row, out_exists, err));
+    ph_change_log_note_owner(mailboxes, &out_row->id, user);
+    return PH_OK;
 }
 
 int ph_mailbox_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,

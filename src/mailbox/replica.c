@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/replica.h"
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/tree/uid_validity.h"
@@ -135,13 +136,11 @@ int ph_replica_delete_mailbox(struct ph_replica *replica, const struct ph_mailbo
     mailboxes->caps.has_expunge_log = false;
     if (result == PH_OK &&
         mailboxes->caps.has_catalog) { /* nothing else writes to a copy, so the mailbox was not closed */
-        struct ph_arena arena;
+        PH_LOCAL_ARENA(arena);
         struct ph_plan plan;
-        ph_arena_init(&arena, 0);
         ph_plan_init(&plan, &arena);
         ph_store_mailbox_remove_name(&plan, row);
         result = ph_db_apply(mailboxes->db, &plan, err);
-        ph_arena_fini(&arena);
     }
     return result;
 }

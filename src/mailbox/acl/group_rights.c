@@ -4,6 +4,7 @@
 #include "account/account_state.h"
 #include "account/mapping/groups.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "mailbox/mailbox-private.h"
 #include "store/mailbox/acl.h"
 
@@ -79,7 +80,7 @@ static int find_row(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
 static int find_entry(struct ph_mailboxes *mailboxes, struct ph_bytes group, bool counts_negative,
                       struct ph_uuid *out_mailbox, struct ph_error *err)
 {
-    struct ph_buf negative = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(negative, SIZE_MAX);
     struct ph_value params[2][1];
     struct finding finding = {0};
     ph_buf_str(&negative, "-" PH_ACL_GROUP);
@@ -89,7 +90,6 @@ static int find_entry(struct ph_mailboxes *mailboxes, struct ph_bytes group, boo
         ph_store_acl_mailboxes_read(ph_buf_view(&negative), params[1])};
     const int result =
         ph_db_query_each(mailboxes->db, reads, counts_negative ? 2 : 1, NULL, find_row, &finding, err);
-    ph_buf_fini(&negative);
     *out_mailbox = finding.mailbox;
     return result != PH_OK || finding.is_found ? result : PH_ENOTFOUND;
 }
@@ -98,12 +98,10 @@ static int read_mailbox(struct ph_mailboxes *mailboxes, struct ph_arena *arena, 
                         struct ph_error *err)
 {
     struct ph_value params[1];
-    struct ph_rows *rows = NULL;
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     const struct ph_db_read read = ph_store_mailbox_by_id_read(&row->id, params);
-    int result = ph_db_query_values(mailboxes->db, read.stmt, params, 1, &rows, err);
-    result = result == PH_OK ? ph_store_mailbox_by_id_take(rows, arena, row, err) : result;
-    ph_rows_end(&rows);
-    return result;
+    PH_TRY(ph_db_query_values(mailboxes->db, read.stmt, params, 1, &rows, err));
+    return ph_store_mailbox_by_id_take(rows, arena, row, err);
 }
 
 int ph_granted_group_find(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_arena *arena,
@@ -160,32 +158,29 @@ int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_bytes grou
 static int prune(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_error *err)
 {
     struct ph_uuid mailbox;
-    int result = find_entry(mailboxes, group, true, &mailbox, err);
+    const int result = find_entry(mailboxes, group, true, &mailbox, err);
     if (result != PH_ENOTFOUND) {
         return result;
     }
-    result = ph_account_state_set(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group,
-                                  PH_BYTES(""), err);
+    PH_TRY(ph_account_state_set(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group,
+                                PH_BYTES(""), err));
     /* A concurrent grant may have seen the record just before it was removed. */
-    return result == PH_OK && find_entry(mailboxes, group, true, &mailbox, err) != PH_ENOTFOUND
+    return find_entry(mailboxes, group, true, &mailbox, err) != PH_ENOTFOUND
                ? ph_granted_group_add(mailboxes, group, err)
-               : result;
+               : PH_OK;
 }
 
 int ph_granted_groups_prune(struct ph_mailboxes *mailboxes, struct ph_error *err)
 {
-    struct ph_arena arena;
-    int result = PH_OK;
+    PH_LOCAL_ARENA(arena);
     if (mailboxes->caps.writes_arrive_late) {
         return PH_OK;
     }
-    ph_arena_init(&arena, 0);
-    for (const struct ph_membership *item = ph_granted_groups(mailboxes, &arena);
-         item != NULL && result == PH_OK; item = item->next) {
-        result = prune(mailboxes, item->group, err);
+    for (const struct ph_membership *item = ph_granted_groups(mailboxes, &arena); item != NULL;
+         item = item->next) {
+        PH_TRY(prune(mailboxes, item->group, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* ---- The groups of a user ---- */

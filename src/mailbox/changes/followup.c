@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/changes/log-private.h"
 
@@ -82,13 +83,11 @@ static int check_buried(struct ph_change_log *log, const struct ph_change_follow
 static int catch_up(struct ph_change_log *log, const struct ph_change_followup *followup,
                     struct ph_error *err)
 {
-    struct ph_uuid *ids = ph_alloc((followup->count + 1) * sizeof *ids);
+    PH_LOCAL_HEAP struct ph_uuid *ids = ph_alloc((followup->count + 1) * sizeof *ids);
     for (size_t i = 0; i < followup->count; i++) {
         ids[i] = followup->changes[i].message;
     }
-    const int result = ph_store_change_log_catch_up(log->mailboxes->db, ids, followup->count, NULL, err);
-    free(ids);
-    return result;
+    return ph_store_change_log_catch_up(log->mailboxes->db, ids, followup->count, NULL, err);
 }
 
 /* A write with an unknown outcome may be on a single replica, and become visible only after this server has settled it or stopped.
@@ -96,16 +95,14 @@ static int catch_up(struct ph_change_log *log, const struct ph_change_followup *
 static int perform(struct ph_change_log *log, const struct ph_change_followup *followup, struct ph_error *err)
 {
     bool is_needed = true;
-    int result = PH_OK;
     if (followup->kind == PH_FOLLOWUP_SLOW) {
-        result = check_buried(log, followup, &is_needed, err);
+        PH_TRY(check_buried(log, followup, &is_needed, err));
     } else if (followup->kind == PH_FOLLOWUP_REPLICATION) {
-        result = catch_up(log, followup, err);
+        PH_TRY(catch_up(log, followup, err));
     }
-    return result == PH_OK && is_needed
-               ? ph_change_log_write(log, &followup->account, followup->changes, followup->count,
-                                     followup->kind == PH_FOLLOWUP_UNKNOWN, err)
-               : result;
+    return is_needed ? ph_change_log_write(log, &followup->account, followup->changes, followup->count,
+                                           followup->kind == PH_FOLLOWUP_UNKNOWN, err)
+                     : PH_OK;
 }
 
 /* Called with the lock. */

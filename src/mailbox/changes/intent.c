@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/changes/intent.h"
 
+#include "base/local.h"
 #include "db/optional.h"
 #include "mailbox/background.h"
 #include "mailbox/changes/log-private.h"
@@ -15,10 +16,9 @@ static bool is_needed(const struct ph_mailboxes *mailboxes)
 static int write_intent(struct ph_change_log *log, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
                         size_t count, struct ph_change_intent *intent, struct ph_error *err)
 {
-    struct ph_buf items = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
+    PH_LOCAL_BUF(items, SIZE_MAX);
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     struct ph_change *changes = ph_arena_alloc(&arena, count * sizeof *changes);
     for (size_t i = 0; i < count; i++) {
@@ -30,10 +30,7 @@ static int write_intent(struct ph_change_log *log, const struct ph_uuid *mailbox
     const struct ph_change_row row = {
         .time_us = intent->time_us, .writer = log->writer, .item_count = count, .items = ph_buf_view(&items)};
     ph_store_change_log_put(&plan, PH_STAGE_PROJECTION, &intent->account, log->local_lane, &row);
-    const int result = ph_db_apply(log->mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
-    ph_buf_fini(&items);
-    return result;
+    return ph_db_apply(log->mailboxes->db, &plan, err);
 }
 
 int ph_change_intent_begin(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,

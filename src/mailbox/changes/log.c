@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/cluster.h"
 #include "db/optional.h"
@@ -122,10 +123,7 @@ static int measure_clock(struct ph_change_log *log, struct ph_error *err)
     for (unsigned i = 0; i < CLOCK_SAMPLES_MAX; i++) {
         uint64_t cluster_us = 0;
         const uint64_t sent_us = ph_mono_us(&ph_clock_system);
-        const int result = ph_store_change_log_clock(log->mailboxes->db, &cluster_us, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_store_change_log_clock(log->mailboxes->db, &cluster_us, err));
         const uint64_t low_us = cluster_us - ph_mono_us(&ph_clock_system);
         const uint64_t high_us = cluster_us + 1000 - sent_us;
         const uint64_t origin_us = atomic_load(&log->origin_us);

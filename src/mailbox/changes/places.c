@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/changes/places.h"
 
+#include "base/local.h"
 #include "mailbox/mailbox-private.h"
 #include "store/message/state.h"
 
@@ -28,15 +29,13 @@ int ph_message_places_read(struct ph_mailboxes *mailboxes, const struct ph_uuid 
                            void *ctx, struct ph_error *err)
 {
     struct reading reading = {each, ctx, 0};
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    for (; result == PH_OK && reading.first < count; reading.first += CHUNK) {
+    PH_LOCAL_ARENA(arena);
+    for (; reading.first < count; reading.first += CHUNK) {
         const size_t left = count - reading.first;
         ph_arena_reset(&arena);
-        result = (settles ? ph_store_message_state_everywhere : ph_store_message_state_view)(
-            mailboxes->db, ids + reading.first, left < CHUNK ? left : CHUNK, &arena, take_row, &reading, err);
+        PH_TRY((settles ? ph_store_message_state_everywhere : ph_store_message_state_view)(
+            mailboxes->db, ids + reading.first, left < CHUNK ? left : CHUNK, &arena, take_row, &reading,
+            err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

@@ -5,6 +5,7 @@
  */
 #include "base/array.h"
 #include "base/hash_index.h"
+#include "base/local.h"
 #include "mailbox/changes/log-private.h"
 
 /* Items that are read beyond what a page is likely to need. */
@@ -172,10 +173,9 @@ static int read_entries(struct reading *reading, uint64_t last_us, struct ph_err
     reading->entries.count = 0;
     reading->new_items = 0;
     reading->is_truncated = false;
-    const int result =
-        ph_store_change_log_range(reading->log->mailboxes->db, &reading->account, reading->from.id,
-                                  reading->from.floor_us, last_us, take_entry, reading, err);
-    return result != PH_OK || mark_seen(reading) ? result : refuse(err);
+    PH_TRY(ph_store_change_log_range(reading->log->mailboxes->db, &reading->account, reading->from.id,
+                                     reading->from.floor_us, last_us, take_entry, reading, err));
+    return mark_seen(reading) ? PH_OK : refuse(err);
 }
 
 /* Reports whether the floor of another datacenter's lane is about to rise above entries that may not have arrived yet. */
@@ -262,9 +262,9 @@ static int read_lanes(struct reading *reading, struct ph_error *err)
     next->lane_count = 0;
     for (size_t i = 0; i < count; i++) {
         struct ph_change_lane lane = {0};
-        const int result = read_lane(reading, ids[i], &lane, err);
-        if (result != PH_OK || !ph_change_position_add(next, &lane)) {
-            return result != PH_OK ? result : refuse(err);
+        PH_TRY(read_lane(reading, ids[i], &lane, err));
+        if (!ph_change_position_add(next, &lane)) {
+            return refuse(err);
         }
     }
     if (!reading->page->has_more) {

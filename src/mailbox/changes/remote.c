@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/local.h"
 #include "mailbox/changes/log-private.h"
 #include "store/message/state.h"
 
@@ -172,10 +173,7 @@ int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid
     struct ph_change *changes = ph_arena_copy(arena, page->changes, page->count * sizeof *changes);
     size_t count = ph_changes_keep_last_remote(changes, page->count);
     struct ph_uuid *ids = ph_arena_alloc(arena, (count + 1) * sizeof *ids);
-    const int result = keep_differing(db, changes, &count, ids, arena, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(keep_differing(db, changes, &count, ids, arena, err));
     if (ph_store_change_log_catch_up(db, ids, count, NULL, &(struct ph_error){0}) == PH_OK) {
         return settle_surviving_rows(log, changes, count, ids, arena, err);
     }

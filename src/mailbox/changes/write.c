@@ -5,6 +5,7 @@
  * A crash must not leave a visible change without an entry, so the entry is written before the change or atomically with it. A
  * reader must not see an entry before its change, so the entry is marked as done when the plan has ended.
  */
+#include "base/local.h"
 #include "db/optional.h"
 #include "db/statement_ids.h"
 #include "mailbox/changes/log-private.h"
@@ -52,7 +53,7 @@ static void add_rows(struct ph_plan *plan, struct ph_plan_hook *hook)
     const enum ph_plan_stage stage = is_done ? PH_STAGE_PROJECTION : stage_before_changes(entry);
     for (size_t at = 0; at < entry->count; at += PH_CHANGE_ROW_ITEMS_MAX) {
         const size_t left = entry->count - at;
-        struct ph_buf items = PH_BUF(SIZE_MAX);
+        PH_LOCAL_BUF(items, SIZE_MAX);
         struct ph_change_row row = {
             .time_us = ph_change_log_now_us(log),
             .writer = log->writer,
@@ -68,7 +69,6 @@ static void add_rows(struct ph_plan *plan, struct ph_plan_hook *hook)
         if (!is_done) {
             ph_store_change_log_mark_done(plan, &entry->account, log->local_lane, &row);
         }
-        ph_buf_fini(&items);
         entry->time_us = at == 0 ? row.time_us : entry->time_us;
         entry->last_us = row.time_us;
     }
@@ -153,9 +153,8 @@ int ph_change_log_write(struct ph_change_log *log, const struct ph_uuid *account
                         const struct ph_change *changes, size_t count, bool is_unfinished,
                         struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     struct entry *entry = entry_of(log, &plan, account);
     entry->is_alone = true;
@@ -163,9 +162,7 @@ int ph_change_log_write(struct ph_change_log *log, const struct ph_uuid *account
     for (size_t i = 0; i < count; i++) {
         append(entry, &changes[i], &arena);
     }
-    const int result = ph_db_apply(log->mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(log->mailboxes->db, &plan, err);
 }
 
 int ph_change_log_reset(struct ph_mailboxes *mailboxes, struct ph_bytes owner, struct ph_error *err)

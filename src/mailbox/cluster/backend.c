@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/message/expunge-private.h"
 #include "mailbox/message/expunge_log-private.h"
@@ -35,11 +36,9 @@ int ph_cluster_init(struct ph_mailboxes *mailboxes, const struct ph_mailboxes_op
 static int open_cluster(struct ph_mailboxes *mailboxes, const struct ph_mailboxes_options *options,
                         struct ph_error *err)
 {
-    int result = ph_cluster_init(mailboxes, options, sizeof(struct ph_cluster), NULL, err);
-    if (result == PH_OK) {
-        mailboxes->uids = ph_uid_random_new(options->rand == NULL ? &ph_rand_system : options->rand);
-    }
-    return result;
+    PH_TRY(ph_cluster_init(mailboxes, options, sizeof(struct ph_cluster), NULL, err));
+    mailboxes->uids = ph_uid_random_new(options->rand == NULL ? &ph_rand_system : options->rand);
+    return PH_OK;
 }
 
 void ph_cluster_stop(struct ph_mailboxes *mailboxes)

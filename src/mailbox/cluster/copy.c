@@ -2,6 +2,7 @@
 /*
  * Copies and moves without transactions or conditions: write the copies, read the sources again, then remove the sources.
  */
+#include "base/local.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/hidden.h"
@@ -116,12 +117,12 @@ static int take_back_orphans(struct ph_copying *c, bool is_move, struct ph_plan 
 static int find_named(struct ph_mailboxes *mailboxes, struct ph_arena *arena, struct ph_mailbox_row *out_row,
                       struct ph_error *err)
 {
-    int result = ph_store_mailbox_get_by_id(mailboxes->db, arena, out_row, err);
+    PH_TRY(ph_store_mailbox_get_by_id(mailboxes->db, arena, out_row, err));
     struct ph_mailbox_row named = *out_row;
-    result = result == PH_OK ? ph_store_mailbox_get(mailboxes->db, &named, err) : result;
-    return result == PH_OK && !ph_uuid_eq(&named.id, &out_row->id)
+    PH_TRY(ph_store_mailbox_get(mailboxes->db, &named, err));
+    return !ph_uuid_eq(&named.id, &out_row->id)
                ? ph_fail(err, PH_ENOTFOUND, "the name now refers to a different mailbox")
-               : result;
+               : PH_OK;
 }
 
 int ph_transfer_keep_target(struct ph_mailboxes *mailboxes, const struct ph_mailbox *to,
@@ -158,11 +159,10 @@ static void check_maildrop_later(struct ph_copying *c)
 
 static int secure_copies(struct ph_copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
 {
-    int result = ph_copying_apply(c, plan, err);
-    if (result == PH_OK) {
-        result = take_back_orphans(c, is_move, plan, err);
-    }
-    if (result == PH_OK && c->done_count > 0) {
+    PH_TRY(ph_copying_apply(c, plan, err));
+    PH_TRY(take_back_orphans(c, is_move, plan, err));
+    int result = PH_OK;
+    if (c->done_count > 0) {
         result = ph_transfer_keep_target(c->mailboxes, c->to, &c->arena, err);
         replace_targets(c, plan);
         check_maildrop_later(c);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/statement_ids.h"
 #include "store/cluster/maildrop_node.h"
@@ -18,9 +19,8 @@ static int write_claims(const struct ph_copy_claim *claim, bool is_release, stru
 {
     const struct ph_maildrop_node row = {.node = claim->id, .session = claim->target};
     const uint64_t timestamp_us = ph_uuid_unix_us(&claim->id);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     for (size_t i = 0; i < claim->count; i++) {
         if (is_release) {
@@ -29,8 +29,7 @@ static int write_claims(const struct ph_copy_claim *claim, bool is_release, stru
             ph_store_maildrop_node_put(&plan, &claim->messages[i], &row, timestamp_us);
         }
     }
-    int result = ph_db_apply(claim->mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
+    const int result = ph_db_apply(claim->mailboxes->db, &plan, err);
     /* No mail has changed, whatever became of the claims. */
     return result == PH_EUNKNOWN_OUTCOME ? ph_fail(err, PH_EUNAVAILABLE, "%s", err->text) : result;
 }
@@ -64,12 +63,12 @@ static int find_rivals(struct ph_copy_claim *claim, struct ph_arena *arena, stru
 static int find_stored(struct ph_copy_claim *claim, struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_message_state *states = ph_arena_alloc(arena, claim->count * sizeof *states);
-    int result = ph_store_message_state_get_sure(claim->mailboxes->db, &claim->target, claim->messages, NULL,
-                                                 claim->count, arena, states, err);
-    for (size_t i = 0; result == PH_OK && i < claim->count; i++) {
+    PH_TRY(ph_store_message_state_get_sure(claim->mailboxes->db, &claim->target, claim->messages, NULL,
+                                           claim->count, arena, states, err));
+    for (size_t i = 0; i < claim->count; i++) {
         claim->is_taken[i] = claim->is_taken[i] || states[i].exists;
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_copy_claim_take(struct ph_copy_claim *claim, struct ph_mailboxes *mailboxes,
@@ -85,18 +84,11 @@ int ph_copy_claim_take(struct ph_copy_claim *claim, struct ph_mailboxes *mailbox
         .started_ms = ph_mono_ms(mailboxes->clock),
         .is_taken = ph_zalloc(count * sizeof *claim->is_taken),
     };
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     /* The order matters: a rival whose claim is gone has written its row before. */
-    int result = write_claims(claim, false, err);
-    if (result == PH_OK) {
-        result = find_rivals(claim, &arena, err);
-    }
-    if (result == PH_OK) {
-        result = find_stored(claim, &arena, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(write_claims(claim, false, err));
+    PH_TRY(find_rivals(claim, &arena, err));
+    return find_stored(claim, &arena, err);
 }
 
 bool ph_copy_claim_is_fresh(const struct ph_copy_claim *claim)

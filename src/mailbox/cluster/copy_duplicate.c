@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/message/expunge-private.h"
@@ -77,29 +78,20 @@ static int build_plan(struct ph_transfer *transfer, size_t index, const struct p
     const struct ph_message_kept kept = ph_rights_kept(transfer->to_rights, &source->kept);
     const bool needs_quota = !transfer->is_move || !ph_bytes_eq(transfer->from->user, transfer->to->user);
     struct ph_message_row row = source->row;
-    struct ph_spool spool;
+    PH_LOCAL(ph_spool_fini) struct ph_spool spool;
     ph_spool_init(&spool, mailboxes->spool_directory, GROUP_BYTES_MAX, UINT64_MAX);
-    int result = read_content(mailboxes, &row, &spool, err);
-    if (result == PH_OK) {
-        const struct ph_blob_content whole = {.spool = &spool, .length = spool.size};
-        result = ph_message_properties(mailboxes, &whole, plan->arena, &row.properties, err);
-    }
-    if (result == PH_OK && needs_quota) {
+    PH_TRY(read_content(mailboxes, &row, &spool, err));
+    const struct ph_blob_content whole = {.spool = &spool, .length = spool.size};
+    PH_TRY(ph_message_properties(mailboxes, &whole, plan->arena, &row.properties, err));
+    if (needs_quota) {
         const struct ph_usage usage = {1, row.full_content_octets};
-        result = ph_quota_take(mailboxes, transfer->to->user, &usage, PH_QUOTA_KEEP, plan, err);
+        PH_TRY(ph_quota_take(mailboxes, transfer->to->user, &usage, PH_QUOTA_KEEP, plan, err));
     }
-    if (result == PH_OK) {
-        result = put_content(mailboxes, &spool, &row, plan, err);
-    }
-    if (result == PH_OK) {
-        ph_james_usage_add(mailboxes, transfer->to->user, &(struct ph_usage){1, row.full_content_octets},
-                           plan);
-        transfer->copy_ids[index] = row.message_id;
-        result = ph_append_duplicate(mailboxes, &row, &kept, &transfer->to->id, &transfer->numbers[index],
-                                     plan, err);
-    }
-    ph_spool_fini(&spool);
-    return result;
+    PH_TRY(put_content(mailboxes, &spool, &row, plan, err));
+    ph_james_usage_add(mailboxes, transfer->to->user, &(struct ph_usage){1, row.full_content_octets}, plan);
+    transfer->copy_ids[index] = row.message_id;
+    return ph_append_duplicate(mailboxes, &row, &kept, &transfer->to->id, &transfer->numbers[index], plan,
+                               err);
 }
 
 static int add_to_group(struct group *group, struct ph_transfer *transfer, size_t index,
@@ -141,7 +133,7 @@ static int add_duplicates(struct ph_transfer *transfer, const struct ph_message_
                           struct ph_error *err)
 {
     struct ph_db *db = transfer->mailboxes->db;
-    struct group *group = ph_zalloc(sizeof *group);
+    PH_LOCAL_HEAP struct group *group = ph_zalloc(sizeof *group);
     int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < transfer->count; i++) {
         const struct ph_message_row *row = &sources[i].row;
@@ -154,9 +146,7 @@ static int add_duplicates(struct ph_transfer *transfer, const struct ph_message_
             result = add_to_group(group, transfer, i, &sources[i], err);
         }
     }
-    result = apply_group(group, db, result, err);
-    free(group);
-    return result;
+    return apply_group(group, db, result, err);
 }
 
 static int remove_sources(const struct ph_transfer *transfer, struct ph_arena *arena, struct ph_error *err)
@@ -174,15 +164,14 @@ static int remove_sources(const struct ph_transfer *transfer, struct ph_arena *a
     const struct ph_value *modseq;
     ph_plan_init(&plan, arena);
     ph_quota_free_up(mailboxes, transfer->from->user, &plan);
-    int result =
-        ph_expunge_listed(mailboxes, &transfer->from->id, items, count, false, &plan, &found, &modseq, err);
-    return result == PH_OK && plan.count > 0 ? ph_db_apply(mailboxes->db, &plan, err) : result;
+    PH_TRY(
+        ph_expunge_listed(mailboxes, &transfer->from->id, items, count, false, &plan, &found, &modseq, err));
+    return plan.count > 0 ? ph_db_apply(mailboxes->db, &plan, err) : PH_OK;
 }
 
 int ph_transfer_duplicate(struct ph_transfer *transfer, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 16U << 10);
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 16U << 10};
     struct ph_message_state *sources = ph_arena_alloc(&arena, transfer->count * sizeof *sources);
     int result = ph_store_message_state_get_exact(transfer->mailboxes->db, &transfer->from->id, transfer->ids,
                                                   transfer->keys, transfer->count, &arena, sources, err);
@@ -192,12 +181,9 @@ int ph_transfer_duplicate(struct ph_transfer *transfer, struct ph_error *err)
     for (size_t i = 0; i < transfer->count; i++) {
         transfer->done_count += transfer->numbers[i].uid != 0 ? 1 : 0;
     }
-    if (result == PH_OK && transfer->done_count > 0) {
-        result = ph_transfer_keep_target(transfer->mailboxes, transfer->to, &arena, err);
+    PH_TRY(result);
+    if (transfer->done_count > 0) {
+        PH_TRY(ph_transfer_keep_target(transfer->mailboxes, transfer->to, &arena, err));
     }
-    if (result == PH_OK && transfer->done_count > 0 && transfer->is_move) {
-        result = remove_sources(transfer, &arena, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    return transfer->done_count > 0 && transfer->is_move ? remove_sources(transfer, &arena, err) : PH_OK;
 }

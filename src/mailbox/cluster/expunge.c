@@ -2,6 +2,7 @@
 /*
  * Expunges on Cassandra. Rows are read first, because other nodes may have changed them.
  */
+#include "base/local.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/message/expunge-private.h"
@@ -12,10 +13,9 @@ int ph_cluster_expunge_selected(struct ph_mailboxes *mailboxes, const struct ph_
                                 struct ph_plan *plan, size_t *out_found, const struct ph_value **out_modseq,
                                 struct ph_error *err)
 {
-    int result =
-        ph_expunge_listed(mailboxes, mailbox, items, count, only_marked, plan, out_found, out_modseq, err);
-    return result == PH_OK && *out_found < count ? ph_mend_listed(mailboxes, mailbox, items, count, err)
-                                                 : result;
+    PH_TRY(
+        ph_expunge_listed(mailboxes, mailbox, items, count, only_marked, plan, out_found, out_modseq, err));
+    return *out_found < count ? ph_mend_listed(mailboxes, mailbox, items, count, err) : PH_OK;
 }
 
 int ph_cluster_expunge_replaced(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
@@ -32,9 +32,6 @@ int ph_cluster_plan_stale_removal(struct ph_mailboxes *mailboxes, const struct p
                                   struct ph_error *err)
 {
     struct ph_db *db = mailboxes->db;
-    int result = ph_store_pop3_remove_as_seen(db, false, mailbox, id, plan, err);
-    if (result == PH_OK && has_late) {
-        result = ph_store_pop3_remove_as_seen(db, true, mailbox, id, plan, err);
-    }
-    return result;
+    PH_TRY(ph_store_pop3_remove_as_seen(db, false, mailbox, id, plan, err));
+    return has_late ? ph_store_pop3_remove_as_seen(db, true, mailbox, id, plan, err) : PH_OK;
 }

@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/deleter/deleter.h"
@@ -17,19 +18,17 @@ static int expunge_pages(struct ph_mailboxes *mailboxes, const struct ph_mailbox
                          bool has_late, const struct ph_uuid *listed, size_t count, bool *is_gone,
                          struct ph_error *err)
 {
-    struct ph_message_page *page = ph_alloc(sizeof *page);
+    PH_LOCAL_HEAP struct ph_message_page *page = ph_alloc(sizeof *page);
     struct ph_uuid ids[PH_MESSAGE_PAGE_ROWS];
     struct ph_uuid unlisted[PH_MESSAGE_PAGE_ROWS]; /* new since LISTED; not in the vault yet */
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 16U << 10};
     uint64_t after = 0;
-    int result;
-    ph_arena_init(&arena, 16U << 10);
     do {
         size_t id_count = 0;
         size_t unlisted_count = 0;
         ph_arena_reset(&arena);
-        result = ph_store_message_id_page(mailboxes->db, &mailbox->id, after, &arena, page, err);
-        for (size_t i = 0; result == PH_OK && i < page->count; i++) {
+        PH_TRY(ph_store_message_id_page(mailboxes->db, &mailbox->id, after, &arena, page, err));
+        for (size_t i = 0; i < page->count; i++) {
             const struct ph_uuid *id = &page->list[i].message_id;
             const struct ph_uuid *found = bsearch(id, listed, count, sizeof *id, ph_compare_ids);
             after = page->list[i].uid;
@@ -40,16 +39,14 @@ static int expunge_pages(struct ph_mailboxes *mailboxes, const struct ph_mailbox
                 is_gone[found - listed] = true;
             }
         }
-        if (result == PH_OK && is_kept) {
-            result = ph_vault_keep(mailboxes, mailbox, unlisted, unlisted_count, err);
+        if (is_kept) {
+            PH_TRY(ph_vault_keep(mailboxes, mailbox, unlisted, unlisted_count, err));
         }
-        if (result == PH_OK && page->count > 0) {
-            result = ph_mailbox_expunge_ids(mailboxes, mailbox, page, ids, id_count, has_late, err);
+        if (page->count > 0) {
+            PH_TRY(ph_mailbox_expunge_ids(mailboxes, mailbox, page, ids, id_count, has_late, err));
         }
-    } while (result == PH_OK && page->count > 0);
-    ph_arena_fini(&arena);
-    free(page);
-    return result;
+    } while (page->count > 0);
+    return PH_OK;
 }
 
 /* Read each table only once. Deletions leave tombstones, and Cassandra refuses a read that meets 100,000
@@ -93,32 +90,27 @@ int ph_cluster_empty_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mai
 /* PH_ECONFLICT: a datacenter has a message. */
 static int find_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
 {
-    const int result = ph_store_catch_up_mailbox(mailboxes->db, &row->id, err);
-    return result == PH_OK ? ph_mailbox_check_empty(mailboxes, &row->id, err) : result;
+    PH_TRY(ph_store_catch_up_mailbox(mailboxes->db, &row->id, err));
+    return ph_mailbox_check_empty(mailboxes, &row->id, err);
 }
 
 /* The mailbox is closed (mailbox/tree/catalog.h). A message that was in flight needs the own row again, to be expunged. */
 int ph_cluster_remove_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                               struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    int result = ph_deleter_finish_mailbox(mailboxes, &row->id, err);
-    result = result == PH_OK ? find_empty(mailboxes, row, err) : result;
-    if (result == PH_OK) {
-        ph_store_mailbox_remove_by_id(&plan, &row->id);
-        result = ph_mailbox_remove_rows(mailboxes, row, &plan, err);
-        /* After any other failure, the last step of the deletion looks again. */
-        if (result == PH_OK && find_empty(mailboxes, row, &(struct ph_error){0}) == PH_ECONFLICT) {
-            ph_plan_init(&plan, &arena);
-            ph_store_mailbox_set_by_id(&plan, row);
-            result = ph_db_apply(mailboxes->db, &plan, err);
-            result =
-                result == PH_OK ? ph_fail(err, PH_ECONFLICT, "a new message arrived in the mailbox") : result;
-        }
+    PH_TRY(ph_deleter_finish_mailbox(mailboxes, &row->id, err));
+    PH_TRY(find_empty(mailboxes, row, err));
+    ph_store_mailbox_remove_by_id(&plan, &row->id);
+    PH_TRY(ph_mailbox_remove_rows(mailboxes, row, &plan, err));
+    /* After any other failure, the last step of the deletion looks again. */
+    if (find_empty(mailboxes, row, &(struct ph_error){0}) == PH_ECONFLICT) {
+        ph_plan_init(&plan, &arena);
+        ph_store_mailbox_set_by_id(&plan, row);
+        PH_TRY(ph_db_apply(mailboxes->db, &plan, err));
+        return ph_fail(err, PH_ECONFLICT, "a new message arrived in the mailbox");
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

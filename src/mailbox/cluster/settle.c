@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/local.h"
 #include "db/cluster.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/cluster/backend.h"
@@ -126,7 +127,6 @@ static int remove_row(struct settling *s, const struct ph_message_row *row, bool
 {
     struct ph_plan plan;
     size_t twins = 0;
-    int result = PH_OK;
     ph_plan_init(&plan, &s->arena);
     for (size_t i = 0; i < s->rows.count; i++) {
         twins += s->rows.items[i].exists && ph_uuid_eq(&s->rows.items[i].row.message_id, &row->message_id);
@@ -137,9 +137,9 @@ static int remove_row(struct settling *s, const struct ph_message_row *row, bool
     } else if (!is_in_maildrop) {
         ph_expunge_stale(s->mailboxes, &row->mailbox_id, &row->message_id,
                          &plan); /* for the row in pop3late */
-        result = ph_expunge_unlisted(s->mailboxes, row, 1, &plan, err);
+        PH_TRY(ph_expunge_unlisted(s->mailboxes, row, 1, &plan, err));
     }
-    return result == PH_OK && plan.count > 0 ? ph_db_apply(s->mailboxes->db, &plan, err) : result;
+    return plan.count > 0 ? ph_db_apply(s->mailboxes->db, &plan, err) : PH_OK;
 }
 
 static int list_row(struct settling *s, struct ph_message_state *state, bool is_in_maildrop,
@@ -157,10 +157,10 @@ static int list_row(struct settling *s, struct ph_message_state *state, bool is_
     ph_plan_init(&plan, &s->arena);
     plan_listings(s->mailboxes, *state, &plan);
     s->write->needs_all_datacenters = true; /* one of them may have undone the write */
-    result = ph_mend_announce(s->mailboxes, &s->write->mailbox, &item, 1, &plan, err);
-    result = result == PH_OK ? ph_db_apply(s->mailboxes->db, &plan, err) : result;
-    result = result == PH_OK ? ph_mend_find_unlisted(s->mailboxes, state, 1, &is_hidden, err) : result;
-    if (result == PH_OK && is_hidden) {
+    PH_TRY(ph_mend_announce(s->mailboxes, &s->write->mailbox, &item, 1, &plan, err));
+    PH_TRY(ph_db_apply(s->mailboxes->db, &plan, err));
+    PH_TRY(ph_mend_find_unlisted(s->mailboxes, state, 1, &is_hidden, err));
+    if (is_hidden) {
         result = remove_row(s, &state->row, is_in_maildrop, err);
         state->exists = false;
     }
@@ -182,9 +182,8 @@ static int read_listings(struct settling *s, struct listings *out, struct ph_err
     for (size_t i = 0; i < count; i++) {
         ids[i] = s->rows.items[i].row.message_id;
     }
-    const int result = read_maildrop(s, ids, count, out->is_in_maildrop, err);
-    return result == PH_OK ? ph_mend_find_unlisted(s->mailboxes, s->rows.items, count, out->is_unlisted, err)
-                           : result;
+    PH_TRY(read_maildrop(s, ids, count, out->is_in_maildrop, err));
+    return ph_mend_find_unlisted(s->mailboxes, s->rows.items, count, out->is_unlisted, err);
 }
 
 static int list_rows(struct settling *s, struct ph_error *err)
@@ -193,15 +192,15 @@ static int list_rows(struct settling *s, struct ph_error *err)
         return PH_OK;
     }
     struct listings found;
-    int result = read_listings(s, &found, err);
-    for (size_t i = 0; result == PH_OK && i < s->rows.count; i++) {
+    PH_TRY(read_listings(s, &found, err));
+    for (size_t i = 0; i < s->rows.count; i++) {
         struct ph_message_state *state = &s->rows.items[i];
         if (state->exists && state->row.has_uid && state->row.written_us != 0 &&
             (found.is_unlisted[i] || !found.is_in_maildrop[i])) {
-            result = list_row(s, state, found.is_in_maildrop[i], err);
+            PH_TRY(list_row(s, state, found.is_in_maildrop[i], err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* Two datacenters can each copy a message into a mailbox. Deleting one copy then removes the maildrop row that both share.
@@ -318,19 +317,18 @@ static int compare_flags(const struct ph_message_viewed *listed, void *ctx, stru
 static int confirm_differences(struct comparing *c, struct ph_error *err)
 {
     struct settling *s = c->settling;
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < c->differing.count; i++) {
+    for (size_t i = 0; i < c->differing.count; i++) {
         const struct ph_message_viewed *listed = &c->differing.items[i];
         struct ph_message_state state = {0};
         struct ph_flag_change change;
-        result = ph_store_message_state_get_sure(s->mailboxes->db, &s->write->mailbox, &listed->message_id,
-                                                 &listed->uid, 1, &s->arena, &state, err);
-        if (result == PH_OK && state.exists && find_difference(c, &state, listed, &change)) {
+        PH_TRY(ph_store_message_state_get_sure(s->mailboxes->db, &s->write->mailbox, &listed->message_id,
+                                               &listed->uid, 1, &s->arena, &state, err));
+        if (state.exists && find_difference(c, &state, listed, &change)) {
             state.has_modseq = false; /* the listing's is assigned by readers */
             project_flags(c, &state, &change);
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int take_listed_flags(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
@@ -406,14 +404,14 @@ static int find_stale(struct settling *s, struct ph_error *err)
             ph_array_push(&s->keyless, s->ids[i]);
         }
     }
-    const int result = ph_mend_find_unlisted(s->mailboxes, missing, count, is_unlisted, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_mend_find_unlisted(s->mailboxes, missing, count, is_unlisted, err));
+    for (size_t i = 0; i < count; i++) {
         if (missing[i].exists && !is_unlisted[i]) {
             ph_array_push(&s->stale, s->write->items[i]);
         }
     }
-    if (result != PH_OK || s->keyless.count == 0) {
-        return result;
+    if (s->keyless.count == 0) {
+        return PH_OK;
     }
     qsort(s->keyless.items, s->keyless.count, sizeof *s->keyless.items, ph_compare_ids);
     return ph_store_message_view(s->mailboxes->db, &s->write->mailbox, 0, note_listed, s, err);
@@ -445,29 +443,28 @@ static int remove_from_maildrop(struct settling *s, const struct ph_uuid *id, st
     struct ph_message_state state = {.exists = true};
     struct ph_plan removal;
     ph_plan_init(&removal, &s->arena);
-    int result = ph_cluster_plan_stale_removal(mailboxes, &s->write->mailbox, id, mailboxes->caps.has_floors,
-                                               &removal, err);
-    if (result == PH_OK && removal.count > 0) {
-        result = ph_store_message_state_get_sure(mailboxes->db, &s->write->mailbox, id, NULL, 1, &s->arena,
-                                                 &state, err);
+    PH_TRY(ph_cluster_plan_stale_removal(mailboxes, &s->write->mailbox, id, mailboxes->caps.has_floors,
+                                         &removal, err));
+    if (removal.count > 0) {
+        PH_TRY(ph_store_message_state_get_sure(mailboxes->db, &s->write->mailbox, id, NULL, 1, &s->arena,
+                                               &state, err));
     }
-    if (result == PH_OK && !state.exists) {
+    if (!state.exists) {
         ph_plan_join(plan, &removal);
     }
-    return result;
+    return PH_OK;
 }
 
 static int remove_stale(struct settling *s, bool may_wait, struct ph_error *err)
 {
     struct ph_plan plan;
-    int result = PH_OK;
     ph_plan_init(&plan, &s->arena);
     s->write->needs_all_datacenters |= s->stale.count > 0 || s->keyless.count > 0;
-    for (size_t i = 0; may_wait && result == PH_OK && i < s->write->count; i++) {
-        result = may_be_stale(s, i) ? remove_from_maildrop(s, &s->ids[i], &plan, err) : PH_OK;
+    for (size_t i = 0; may_wait && i < s->write->count; i++) {
+        PH_TRY(may_be_stale(s, i) ? remove_from_maildrop(s, &s->ids[i], &plan, err) : PH_OK);
     }
-    result = may_wait && result == PH_OK ? remove_from_listing(s, &plan, err) : result;
-    return result == PH_OK && plan.count > 0 ? ph_db_apply(s->mailboxes->db, &plan, err) : result;
+    PH_TRY(may_wait ? remove_from_listing(s, &plan, err) : PH_OK);
+    return plan.count > 0 ? ph_db_apply(s->mailboxes->db, &plan, err) : PH_OK;
 }
 
 /* ---- Both ---- */

@@ -3,6 +3,7 @@
  * Stores the counts of a view for other nodes, and answers STATUS from them while the mailbox's MODSEQ is unchanged.
  */
 #include "store/mailbox/status.h"
+#include "base/local.h"
 #include "mailbox/cluster/backend.h"
 #include "store/mailbox/counter.h"
 
@@ -55,18 +56,17 @@ static int compare_numbers(struct ph_rows *rows, size_t index, void *ctx, struct
 {
     struct comparing *comparing = ctx;
     struct ph_status_row *row = &comparing->row;
-    int result;
     bool holds;
     if (index == STATUS) {
-        result = ph_store_status_take(rows, row, err);
+        PH_TRY(ph_store_status_take(rows, row, err));
         holds = row->modseq != 0 && row->uid_validity == comparing->mailbox->uid_validity;
     } else {
         uint64_t modseq;
         uint64_t given_us;
-        result = ph_store_modseq_look_take(rows, &modseq, &given_us, err);
-        holds = result == PH_OK && modseq == row->modseq;
+        PH_TRY(ph_store_modseq_look_take(rows, &modseq, &given_us, err));
+        holds = modseq == row->modseq;
     }
-    return result == PH_OK && !holds ? HAS_MOVED : result;
+    return !holds ? HAS_MOVED : PH_OK;
 }
 
 int ph_cluster_read_status(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,

@@ -6,6 +6,7 @@
  *
  * The log position is taken before the first read, so whatever changes during the count is applied afterwards.
  */
+#include "base/local.h"
 #include "mailbox/counts/scan.h"
 #include "mailbox/counts/snapshot.h"
 #include "mailbox/counts/words.h"
@@ -84,10 +85,9 @@ static int save_checkpoint(struct build *build, struct ph_error *err)
     struct ph_count_snapshot *snapshot = build->snapshot;
     const uint64_t now_us = ph_real_us(snapshot->mailboxes->clock);
     const uint64_t run = ph_count_new_page_id();
-    struct ph_buf data = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
+    PH_LOCAL_BUF(data, SIZE_MAX);
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_words_put_entries(&data, build->entries.items + build->stored, build->entries.count - build->stored);
     ph_store_count_page_put(&plan, PH_STAGE_CONTENT, &snapshot->account, run, ph_buf_view(&data), now_us);
@@ -106,10 +106,7 @@ static int save_checkpoint(struct build *build, struct ph_error *err)
     ph_buf_bytes(&data, ph_buf_view(&snapshot->position));
     ph_store_count_page_put(&plan, PH_STAGE_PROJECTION, &snapshot->account, PH_COUNT_PAGE_CHECKPOINT,
                             ph_buf_view(&data), build->timestamp_us);
-    int result = ph_db_apply(snapshot->mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
-    ph_buf_fini(&data);
-    return result;
+    return ph_db_apply(snapshot->mailboxes->db, &plan, err);
 }
 
 static int check_stop(const struct build *build, struct ph_error *err)
@@ -124,8 +121,7 @@ static int count_mailbox(struct build *build, const struct ph_mailbox *mailbox, 
     struct ph_mailboxes *mailboxes = build->snapshot->mailboxes;
     const uint64_t key = ph_count_key(&mailbox->id);
     struct ph_roll roll = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     int result = ph_count_list_rows(mailboxes, mailbox, &arena, &roll, err);
     size_t at = 0;
     while (key == build->mailbox && at < roll.count && roll.list[at].uid <= build->uid) {
@@ -143,24 +139,20 @@ static int count_mailbox(struct build *build, const struct ph_mailbox *mailbox, 
             result = result == PH_OK ? check_stop(build, err) : result;
         }
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
 static int remove_checkpoint(const struct build *build, struct ph_error *err)
 {
     const struct ph_count_snapshot *snapshot = build->snapshot;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_count_page_remove(&plan, &snapshot->account, PH_COUNT_PAGE_CHECKPOINT);
     for (size_t i = 0; i < build->runs.count; i++) {
         ph_store_count_page_remove(&plan, &snapshot->account, build->runs.items[i]);
     }
-    int result = ph_db_apply(snapshot->mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(snapshot->mailboxes->db, &plan, err);
 }
 
 static int finish(struct build *build, struct ph_error *err)

@@ -4,6 +4,7 @@
  */
 #include "mailbox/counts/counts.h"
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/optional.h"
 #include "mailbox/changes/log.h"
@@ -51,8 +52,8 @@ bool ph_counts_are_stored(struct ph_mailboxes *mailboxes)
 static int load_and_follow(struct ph_count_snapshot *snapshot, const struct ph_mailbox *list, size_t count,
                            bool is_bounded, struct ph_error *err)
 {
-    int result = ph_count_snapshot_load(snapshot, list, count, err);
-    return result == PH_OK ? ph_count_snapshot_follow(snapshot, is_bounded, NULL, err) : result;
+    PH_TRY(ph_count_snapshot_load(snapshot, list, count, err));
+    return ph_count_snapshot_follow(snapshot, is_bounded, NULL, err);
 }
 
 /* Makes SNAPSHOT current, without saving it. PH_COUNT_NEEDS_TIME: a recount is still running. PH_COUNT_NEEDS_BUILD: it failed.
@@ -89,22 +90,19 @@ static int read_stored(struct ph_mailboxes *mailboxes, struct ph_bytes owner, bo
                        const struct ph_mailbox *list, size_t count, const bool *is_trash,
                        struct ph_mailbox_counts *out_counts, struct ph_error *err)
 {
-    struct ph_count_snapshot snapshot;
     struct ph_error logged = {0};
     bool is_regrouped = false;
+    PH_LOCAL(ph_count_snapshot_fini) struct ph_count_snapshot snapshot;
     ph_count_snapshot_init(&snapshot, mailboxes, owner);
-    int result = read_current(&snapshot, list, is_owner ? count : 0, PH_RECOUNT_UNTIL_DONE, err);
-    if (result == PH_OK && !is_owner) {
+    PH_TRY(read_current(&snapshot, list, is_owner ? count : 0, PH_RECOUNT_UNTIL_DONE, err));
+    if (!is_owner) {
         save(&snapshot);
     }
-    if (result == PH_OK) {
-        result = ph_count_table_group(&snapshot.table, list, count, is_trash,
-                                      is_owner ? PH_COUNT_NORMAL : PH_COUNT_HIDDEN, &is_regrouped, err);
-        if (result == PH_COUNT_NEEDS_BUILD) { /* a page is missing */
-            int started =
-                ph_recounts_run(mailboxes->counts->recounts, owner, true, PH_RECOUNT_NO_WAIT, &logged);
-            (void)started;
-        }
+    const int result = ph_count_table_group(&snapshot.table, list, count, is_trash,
+                                            is_owner ? PH_COUNT_NORMAL : PH_COUNT_HIDDEN, &is_regrouped, err);
+    if (result == PH_COUNT_NEEDS_BUILD) { /* a page is missing */
+        int started = ph_recounts_run(mailboxes->counts->recounts, owner, true, PH_RECOUNT_NO_WAIT, &logged);
+        (void)started;
     }
     if (result == PH_OK) {
         ph_count_table_get(&snapshot.table, list, count, out_counts);
@@ -113,7 +111,6 @@ static int read_stored(struct ph_mailboxes *mailboxes, struct ph_bytes owner, bo
         snapshot.is_changed |= is_regrouped;
         save(&snapshot);
     }
-    ph_count_snapshot_fini(&snapshot);
     return result;
 }
 

@@ -3,6 +3,7 @@
  * Brings a snapshot up to date. The change log only says which messages to read: their state comes from their primary rows,
  * or from the listing after a large deletion. So a repeated entry, an entry of a failed plan, and two entries for one deletion do no harm.
  */
+#include "base/local.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/counts/scan.h"
 #include "mailbox/counts/snapshot.h"
@@ -25,11 +26,9 @@ static void set_position(struct ph_count_snapshot *snapshot, const struct ph_cha
 int ph_count_snapshot_mark(struct ph_count_snapshot *snapshot, struct ph_error *err)
 {
     struct ph_change_position position;
-    int result = ph_change_log_start(snapshot->mailboxes, snapshot->user, &position, err);
-    if (result == PH_OK) {
-        set_position(snapshot, &position);
-    }
-    return result;
+    PH_TRY(ph_change_log_start(snapshot->mailboxes, snapshot->user, &position, err));
+    set_position(snapshot, &position);
+    return PH_OK;
 }
 
 static int add_state(const struct ph_count_snapshot *snapshot, const struct ph_message_state *state,
@@ -81,11 +80,10 @@ static int take_unlisted(struct ph_count_snapshot *snapshot, const struct ph_uui
         return PH_OK;
     }
     const size_t max = expunged * LISTED_PER_EXPUNGE;
-    struct ph_pop3_entry *listed = NULL;
+    PH_LOCAL_HEAP struct ph_pop3_entry *listed = NULL;
     size_t listed_count = 0;
-    const int result =
-        ph_listing_read(snapshot->mailboxes, mailbox, max, &listed, &listed_count, NULL, NULL, err);
-    if (result == PH_OK && listed_count < max) {
+    PH_TRY(ph_listing_read(snapshot->mailboxes, mailbox, max, &listed, &listed_count, NULL, NULL, err));
+    if (listed_count < max) {
         size_t kept = 0;
         if (listed_count > 0) {
             qsort(listed, listed_count, sizeof *listed, by_message);
@@ -101,8 +99,7 @@ static int take_unlisted(struct ph_count_snapshot *snapshot, const struct ph_uui
         }
         *count = kept;
     }
-    free(listed);
-    return result;
+    return PH_OK;
 }
 
 /* Skips the mailboxes that the table does not have yet: add_new_mailboxes reads them later. */
@@ -153,21 +150,16 @@ int ph_count_snapshot_confirm(struct ph_count_snapshot *snapshot, struct ph_erro
         return PH_COUNT_NEEDS_BUILD;
     }
     struct ph_change_page all;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result =
-        ph_change_log_read_covered(snapshot->mailboxes, snapshot->user, &position, &arena, &all, err);
-    for (size_t at = 0; result == PH_OK && at < all.count; at += PAGE_MESSAGES) {
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_change_log_read_covered(snapshot->mailboxes, snapshot->user, &position, &arena, &all, err));
+    for (size_t at = 0; at < all.count; at += PAGE_MESSAGES) {
         const struct ph_change_page page = {.changes = all.changes + at,
                                             .count = all.count - at < PAGE_MESSAGES ? all.count - at
                                                                                     : PAGE_MESSAGES};
-        result = apply_page(snapshot, &page, &arena, err);
+        PH_TRY(apply_page(snapshot, &page, &arena, err));
     }
-    if (result == PH_OK) {
-        set_position(snapshot, &all.next);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    set_position(snapshot, &all.next);
+    return PH_OK;
 }
 
 static int follow_log(struct ph_count_snapshot *snapshot, bool is_bounded, const atomic_bool *stop,
@@ -179,9 +171,8 @@ static int follow_log(struct ph_count_snapshot *snapshot, bool is_bounded, const
         return PH_COUNT_NEEDS_BUILD;
     }
     struct ph_change_page page = {.has_more = true};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     int result = PH_OK;
-    ph_arena_init(&arena, 0);
     for (uint64_t backlog = 0; result == PH_OK && page.has_more;) {
         struct ph_error cause = {0};
         ph_arena_reset(&arena);
@@ -200,7 +191,6 @@ static int follow_log(struct ph_count_snapshot *snapshot, bool is_bounded, const
             position = page.next;
         }
     }
-    ph_arena_fini(&arena);
     set_position(snapshot, &position);
     return result;
 }
@@ -253,22 +243,19 @@ static int add_mailbox(struct ph_count_snapshot *snapshot, const struct ph_mailb
 static int add_new_mailboxes(struct ph_count_snapshot *snapshot, bool is_bounded, struct ph_error *err)
 {
     const size_t known = snapshot->table.mailboxes.count;
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < snapshot->list.count; i++) {
+    for (size_t i = 0; i < snapshot->list.count; i++) {
         const struct ph_mailbox *mailbox = &snapshot->list.items[i];
         if (ph_count_table_mailbox(&snapshot->table, ph_count_key(&mailbox->id)) == NULL) {
-            result = is_bounded ? PH_COUNT_NEEDS_TIME : add_mailbox(snapshot, mailbox, err);
+            PH_TRY(is_bounded ? PH_COUNT_NEEDS_TIME : add_mailbox(snapshot, mailbox, err));
         }
     }
-    return result == PH_OK && snapshot->table.mailboxes.count > known
-               ? ph_count_snapshot_confirm(snapshot, err)
-               : result;
+    return snapshot->table.mailboxes.count > known ? ph_count_snapshot_confirm(snapshot, err) : PH_OK;
 }
 
 int ph_count_snapshot_follow(struct ph_count_snapshot *snapshot, bool is_bounded, const atomic_bool *stop,
                              struct ph_error *err)
 {
-    int result = follow_log(snapshot, is_bounded, stop, err);
-    result = result == PH_OK ? remove_deleted_mailboxes(snapshot) : result;
-    return result == PH_OK ? add_new_mailboxes(snapshot, is_bounded, err) : result;
+    PH_TRY(follow_log(snapshot, is_bounded, stop, err));
+    PH_TRY(remove_deleted_mailboxes(snapshot));
+    return add_new_mailboxes(snapshot, is_bounded, err);
 }

@@ -3,6 +3,7 @@
 
 #include <sys/queue.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/counts/scan.h"
 #include "mailbox/email/email_index.h"
@@ -191,7 +192,7 @@ static int add_difference(struct ph_mailboxes *mailboxes, const struct ph_mailbo
                           const struct ph_view_list *before, const struct version *now,
                           struct ph_count_entries *changes, struct ph_error *err)
 {
-    PH_ARRAY(struct ph_roll_message) present = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_roll_message) present = {0};
     struct ph_view_diff diff;
     struct ph_view_difference difference;
     ph_view_diff_begin(&diff, before, now->list);
@@ -206,9 +207,7 @@ static int add_difference(struct ph_mailboxes *mailboxes, const struct ph_mailbo
                                                              .flags = message->flags});
         }
     }
-    int result = ph_count_scan_messages(mailboxes, mailbox, present.items, present.count, changes, err);
-    ph_array_fini(&present);
-    return result;
+    return ph_count_scan_messages(mailboxes, mailbox, present.items, present.count, changes, err);
 }
 
 static int find_changes(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list,
@@ -242,22 +241,21 @@ static int apply(struct resident *resident, const struct versions *now, struct p
                  struct ph_error *err)
 {
     struct ph_count_table *table = &resident->table;
-    int result = PH_OK;
     for (size_t i = 0; i < now->count; i++) {
         ph_count_table_add_mailbox(table, now->items[i].key);
     }
     if (resident->counted.count == 0) {
         ph_count_table_fill(table, changes);
     } else {
-        result = ph_count_table_apply(table, changes, err);
+        PH_TRY(ph_count_table_apply(table, changes, err));
     }
-    for (size_t i = table->mailboxes.count; result == PH_OK && i-- > 0;) {
+    for (size_t i = table->mailboxes.count; i-- > 0;) {
         const struct version wanted = {.key = table->mailboxes.items[i].key};
         if (now->count == 0 || bsearch(&wanted, now->items, now->count, sizeof wanted, by_key) == NULL) {
             ph_count_table_remove_mailbox(table, &table->mailboxes.items[i]);
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int update(struct ph_mailboxes *mailboxes, struct resident *resident, const struct ph_mailbox *list,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/counts/scan.h"
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/email/roll-private.h"
 #include "mailbox/email/threads.h"
@@ -17,14 +18,13 @@ int ph_count_scan_messages(struct ph_mailboxes *mailboxes, const struct ph_mailb
     }
     const struct ph_roll roll = {.list = messages, .count = count};
     const uint64_t key = ph_count_key(&mailbox->id);
-    struct ph_uuid *threads = ph_alloc(count * sizeof *threads);
-    int result = ph_threads_find(mailboxes, mailbox, &roll, threads, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_LOCAL_HEAP struct ph_uuid *threads = ph_alloc(count * sizeof *threads);
+    PH_TRY(ph_threads_find(mailboxes, mailbox, &roll, threads, err));
+    for (size_t i = 0; i < count; i++) {
         ph_array_push(entries,
                       ph_count_entry(key, &messages[i].id, &threads[i], messages[i].size, messages[i].flags));
     }
-    free(threads);
-    return result;
+    return PH_OK;
 }
 
 int ph_count_list_rows(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
@@ -47,14 +47,11 @@ int ph_count_list_rows(struct ph_mailboxes *mailboxes, const struct ph_mailbox *
 int ph_count_scan_mailboxes(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
                             struct ph_count_entries *entries, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_roll *rolls = ph_arena_zalloc(&arena, (count + 1) * sizeof *rolls);
-    int result =
-        count == 0 ? PH_OK : ph_rolls_read(mailboxes, &administrator, list, count, &arena, rolls, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = ph_count_scan_messages(mailboxes, &list[i], rolls[i].list, rolls[i].count, entries, err);
+    PH_TRY(count == 0 ? PH_OK : ph_rolls_read(mailboxes, &administrator, list, count, &arena, rolls, err));
+    for (size_t i = 0; i < count; i++) {
+        PH_TRY(ph_count_scan_messages(mailboxes, &list[i], rolls[i].list, rolls[i].count, entries, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

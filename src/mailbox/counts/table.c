@@ -3,6 +3,7 @@
 
 #include <xxhash.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/email/email_flags.h"
 
@@ -345,7 +346,7 @@ int ph_count_table_group(struct ph_count_table *table, const struct ph_mailbox *
                          struct ph_error *err)
 {
     struct ph_count_mailbox *known = table->mailboxes.items;
-    enum ph_count_group *groups = ph_alloc((table->mailboxes.count + 1) * sizeof *groups);
+    PH_LOCAL_HEAP enum ph_count_group *groups = ph_alloc((table->mailboxes.count + 1) * sizeof *groups);
     for (size_t i = 0; i < table->mailboxes.count; i++) {
         groups[i] = others;
     }
@@ -361,15 +362,14 @@ int ph_count_table_group(struct ph_count_table *table, const struct ph_mailbox *
         *out_is_changed |= groups[i] != known[i].group;
         needs_recount |= groups[i] != known[i].group && known[i].counts.emails > 0;
     }
-    int result = needs_recount ? load_thread_pages(table, err) : PH_OK;
-    for (size_t i = 0; result == PH_OK && i < table->mailboxes.count; i++) {
+    PH_TRY(needs_recount ? load_thread_pages(table, err) : PH_OK);
+    for (size_t i = 0; i < table->mailboxes.count; i++) {
         known[i].group = groups[i];
     }
-    if (result == PH_OK && needs_recount) {
+    if (needs_recount) {
         recount(table);
     }
-    free(groups);
-    return result;
+    return PH_OK;
 }
 
 /* ---- Filling ---- */

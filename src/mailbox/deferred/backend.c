@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/deferred/allot.h"
 #include "mailbox/deferred/list_floor.h"
@@ -13,13 +14,8 @@ static int open_deferred(struct ph_mailboxes *mailboxes, const struct ph_mailbox
                          struct ph_error *err)
 {
     uint64_t since_ms = 0;
-    int result = ph_store_allotment_begun(options->db, &since_ms, err);
-    if (result == PH_OK) {
-        result = ph_cluster_init(mailboxes, options, sizeof(struct ph_deferred), ph_list_floor_raise, err);
-    }
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_store_allotment_begun(options->db, &since_ms, err));
+    PH_TRY(ph_cluster_init(mailboxes, options, sizeof(struct ph_deferred), ph_list_floor_raise, err));
     struct ph_deferred *deferred = ph_deferred_of(mailboxes);
     deferred->since_ms = since_ms;
     deferred->known_floors = ph_known_floors_new(options->clock);

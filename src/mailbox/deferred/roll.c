@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "mailbox/deferred/backend.h"
 #include "mailbox/deferred/list_floor.h"
 #include "mailbox/email/roll-private.h"
@@ -34,19 +35,17 @@ static void sort(struct ph_roll_reading *reading)
 int ph_deferred_read_rolls(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
                            struct ph_roll_reading *readings, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_list_reading *lists = ph_arena_zalloc(&arena, (count + 1) * sizeof *lists);
     for (size_t i = 0; i < count; i++) {
         lists[i] = (struct ph_list_reading){
             .mailbox = &list[i].id, .last = INT64_MAX, .each = add_listed, .ctx = &readings[i]};
     }
-    int result = ph_list_floors_recall(mailboxes, lists, count, &arena, err);
-    result = result == PH_OK ? ph_lists_read(mailboxes, lists, count, &arena, err) : result;
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_list_floors_recall(mailboxes, lists, count, &arena, err));
+    PH_TRY(ph_lists_read(mailboxes, lists, count, &arena, err));
+    for (size_t i = 0; i < count; i++) {
         sort(&readings[i]);
         readings[i].mark.modseq = ph_roll_hash(&readings[i]);
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

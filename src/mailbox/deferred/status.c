@@ -3,6 +3,7 @@
  * Answers STATUS from stored counts, if no message or change has arrived that still needs a UID or MODSEQ.
  */
 #include "store/mailbox/status.h"
+#include "base/local.h"
 #include "mailbox/deferred/allot.h"
 #include "mailbox/deferred/backend.h"
 
@@ -29,21 +30,20 @@ static int compare_numbers(struct ph_rows *rows, size_t index, void *ctx, struct
     struct comparing *comparing = ctx;
     const struct ph_mailboxes *mailboxes = comparing->mailboxes;
     struct ph_status_row *row = &comparing->row;
-    int result;
     bool holds;
     if (index == STATUS) {
-        result = ph_store_status_take(rows, row, err);
+        PH_TRY(ph_store_status_take(rows, row, err));
         holds = row->modseq != 0 && row->uid_validity == comparing->mailbox->uid_validity;
     } else if (index == FLOOR) { /* rows below it are never read: too many tombstones */
         struct ph_list_floor floor;
-        result = ph_store_list_floor_take(rows, ph_real_us(mailboxes->clock), &comparing->arena, &floor, err);
-        holds = result == PH_OK && floor.floor < ph_allotment_key((row->since_ms + 1) * 1000);
+        PH_TRY(ph_store_list_floor_take(rows, ph_real_us(mailboxes->clock), &comparing->arena, &floor, err));
+        holds = floor.floor < ph_allotment_key((row->since_ms + 1) * 1000);
     } else {
         struct ph_allotment own;
-        result = ph_store_allotment_take(rows, &comparing->arena, &own, err);
-        holds = result == PH_OK && own.modseq == row->modseq && !ph_allot_is_outdated(mailboxes, &own);
+        PH_TRY(ph_store_allotment_take(rows, &comparing->arena, &own, err));
+        holds = own.modseq == row->modseq && !ph_allot_is_outdated(mailboxes, &own);
     }
-    return result == PH_OK && !holds ? HAS_MOVED : result;
+    return !holds ? HAS_MOVED : PH_OK;
 }
 
 static int compare_latest_row(const struct ph_allotment_row *latest, void *ctx, struct ph_error *err)

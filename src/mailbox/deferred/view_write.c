@@ -2,8 +2,8 @@
 /*
  * IMAP writes in profile `deferred`. A write gets no UID or MODSEQ itself, so the view is refreshed afterwards to assign them.
  */
-#include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/deferred/allot.h"
 #include "mailbox/deferred/backend.h"
@@ -41,10 +41,8 @@ void ph_deferred_view_finish_write(struct ph_view_session *session, struct ph_vi
 static int find_changed(struct ph_view_writer *change, struct ph_allot_rows *marked, struct ph_error *err)
 {
     struct ph_view_session *session = change->session;
-    int result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, err);
-    return result == PH_OK ? ph_view_find_marked(session->mailboxes, session->view,
-                                                 change->flags.unchanged_since, marked, err)
-                           : result;
+    PH_TRY(ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, err));
+    return ph_view_find_marked(session->mailboxes, session->view, change->flags.unchanged_since, marked, err);
 }
 
 static bool is_marked(const void *marked, uint64_t key)
@@ -59,15 +57,13 @@ static int store_by_ids(struct ph_view_writer *change, bool *out_has_all)
     size_t found = 0;
     size_t changed = 0;
     size_t count;
-    uint64_t *keys = ph_alloc((change->uid_count + 1) * sizeof *keys);
-    struct ph_uuid *ids = ph_view_writer_ids(change, keys, &count);
+    PH_LOCAL_HEAP uint64_t *keys = ph_alloc((change->uid_count + 1) * sizeof *keys);
+    PH_LOCAL_HEAP struct ph_uuid *ids = ph_view_writer_ids(change, keys, &count);
     int result =
         count == 0 ? PH_OK
                    : ph_message_change_flags(session->mailboxes, &session->access, &session->mailbox, ids,
                                              keys, count, change->flags.how, change->flags.flags,
                                              change->flags.keywords, &found, &changed, &change->write->error);
-    free(ids);
-    free(keys);
     change->write->count += changed;
     *out_has_all = found == count;
     return result;
@@ -109,7 +105,7 @@ void ph_deferred_view_store(struct ph_view_writer *change, const struct ph_uid_r
 static void assign_uids(const struct ph_transfer *transfer)
 {
     struct ph_error ignored = {0};
-    uint64_t *keys = ph_alloc((transfer->count + 1) * sizeof *keys);
+    PH_LOCAL_HEAP uint64_t *keys = ph_alloc((transfer->count + 1) * sizeof *keys);
     for (size_t i = 0; i < transfer->count; i++) {
         keys[i] = transfer->numbers[i].uid;
     }
@@ -117,7 +113,6 @@ static void assign_uids(const struct ph_transfer *transfer)
                                    transfer->count, transfer->numbers, &ignored) != PH_OK) {
         memset(transfer->numbers, 0, transfer->count * sizeof *transfer->numbers);
     }
-    free(keys);
 }
 
 bool ph_deferred_view_finish_copy(struct ph_view_session *session, const struct ph_transfer *transfer)

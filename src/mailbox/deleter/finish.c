@@ -8,6 +8,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "mailbox/deleter/deleter-private.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/tree/catalog.h"
@@ -159,10 +160,10 @@ static int remove_messages(struct ph_mailboxes *mailboxes, const struct ph_delet
 {
     struct removing removing = {deletion, arena,
                                 ph_arena_zalloc(arena, deletion->count * sizeof *removing.list)};
-    int result = ph_store_message_state_holders(mailboxes->db, ids_of(deletion, arena), deletion->count,
-                                                arena, note_holder, &removing, err);
+    PH_TRY(ph_store_message_state_holders(mailboxes->db, ids_of(deletion, arena), deletion->count, arena,
+                                          note_holder, &removing, err));
     /* The other rows may be deleted at the same time, so the content of those messages gets the usual check afterwards. */
-    for (unsigned has_others = 0; result == PH_OK && has_others < 2; has_others++) {
+    for (unsigned has_others = 0; has_others < 2; has_others++) {
         struct ph_plan plan;
         ph_plan_init(&plan, arena);
         plan.is_everywhere = true;
@@ -174,9 +175,9 @@ static int remove_messages(struct ph_mailboxes *mailboxes, const struct ph_delet
         if (!has_others) {
             ph_plan_remove_last_rows(&plan);
         }
-        result = plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
+        PH_TRY(plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err));
     }
-    return result;
+    return PH_OK;
 }
 
 /* Marks DELETION as done, and merges the tombstones of old records. */
@@ -202,17 +203,14 @@ static int mark_done(struct ph_mailboxes *mailboxes, const struct ph_deletion *d
 static int remove_record(struct ph_mailboxes *mailboxes, const struct ph_deletion *deletion,
                          struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 64U << 10};
     struct ph_plan plan;
-    ph_arena_init(&arena, 64U << 10);
     ph_plan_init(&plan, &arena);
     plan.is_everywhere = true;
     int result = put_state(mailboxes->db, *deletion, PH_DELETION_NEEDS_REMOVAL, &plan, err);
     result = result == PH_OK ? remove_messages(mailboxes, deletion, &arena, err) : result;
     ph_plan_init(&plan, &arena);
-    result = result == PH_OK ? mark_done(mailboxes, deletion, &plan, err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    return result == PH_OK ? mark_done(mailboxes, deletion, &plan, err) : result;
 }
 
 /* ---- Whole records ---- */
@@ -220,15 +218,14 @@ static int remove_record(struct ph_mailboxes *mailboxes, const struct ph_deletio
 int ph_deleter_finish(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *id,
                       struct ph_error *err)
 {
-    struct ph_deletions found = {0};
-    int result = ph_store_deletion_get(mailboxes->db, mailbox, id, &found, err);
+    PH_LOCAL(ph_deletions_fini) struct ph_deletions found = {0};
+    PH_TRY(ph_store_deletion_get(mailboxes->db, mailbox, id, &found, err));
     const struct ph_deletion *deletion = found.list.items;
-    if (result == PH_OK && found.list.count > 0 && deletion->state != PH_DELETION_DONE) {
-        result = deletion->state == PH_DELETION_NEEDS_VAULT ? fill_vault(mailboxes, deletion, err) : PH_OK;
-        result = result == PH_OK ? remove_record(mailboxes, deletion, err) : result;
+    if (found.list.count > 0 && deletion->state != PH_DELETION_DONE) {
+        PH_TRY(deletion->state == PH_DELETION_NEEDS_VAULT ? fill_vault(mailboxes, deletion, err) : PH_OK);
+        PH_TRY(remove_record(mailboxes, deletion, err));
     }
-    ph_deletions_fini(&found);
-    return result;
+    return PH_OK;
 }
 
 int ph_deleter_finish_mailbox(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
@@ -287,9 +284,7 @@ int ph_deleter_fill_vaults(struct ph_mailboxes *mailboxes, bool is_last_copy, st
     if (!mailboxes->has_vault || (ph_periodic_is_started(mailboxes->deleter->job) && !is_last_copy)) {
         return PH_OK;
     }
-    struct ph_deletions all = {0};
-    int result = ph_store_deletion_walk(mailboxes->db, &all, err);
-    result = result == PH_OK ? fill_vault_now(mailboxes, &all, err) : result;
-    ph_deletions_fini(&all);
-    return result;
+    PH_LOCAL(ph_deletions_fini) struct ph_deletions all = {0};
+    PH_TRY(ph_store_deletion_walk(mailboxes->db, &all, err));
+    return fill_vault_now(mailboxes, &all, err);
 }

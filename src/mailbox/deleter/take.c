@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "db/cluster.h"
 #include "mailbox/deleter/deleter-private.h"
 #include "mailbox/email/email_index.h"
@@ -251,9 +252,9 @@ static int take(struct taking taking, const struct ph_news_item *items, bool are
     if (!ph_deleter_wants(taking.mailboxes, taking.count) || ph_hidden_is(taking.from->user)) {
         return PH_OK;
     }
-    int result = ph_removal_find_hold(taking.mailboxes, taking.from, taking.plan->arena, &holding, err);
-    if (result != PH_OK || holding.is_held) {
-        return result;
+    PH_TRY(ph_removal_find_hold(taking.mailboxes, taking.from, taking.plan->arena, &holding, err));
+    if (holding.is_held) {
+        return PH_OK;
     }
     taking.from = &holding.mailbox;
     taking.list = ph_arena_alloc(taking.plan->arena, taking.count * sizeof *taking.list);
@@ -261,14 +262,12 @@ static int take(struct taking taking, const struct ph_news_item *items, bool are
         taking.list[i] = (struct candidate){.item = {.id = items[i].id, .uid = items[i].uid}, .index = i};
     }
     qsort(taking.list, taking.count, sizeof *taking.list, compare_candidates);
-    result = find_rows(&taking, are_selected, err);
-    if (result == PH_OK) {
-        add_deletion(&taking);
-        for (size_t i = 0; i < taking.count; i++) {
-            is_taken[taking.list[i].index] = taking.list[i].is_taken;
-        }
+    PH_TRY(find_rows(&taking, are_selected, err));
+    add_deletion(&taking);
+    for (size_t i = 0; i < taking.count; i++) {
+        is_taken[taking.list[i].index] = taking.list[i].is_taken;
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_deleter_take(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, struct ph_uuid *ids,

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/hash_index.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/cluster.h"
 #include "mailbox/background.h"
@@ -220,15 +221,13 @@ static void take_roll(struct ph_date_scan *scan, struct cursor *cursor, const st
 
 int ph_date_scan_read_rolls(struct ph_date_scan *scan, const struct ph_access *access, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_roll *rolls = ph_arena_zalloc(&arena, (scan->count + 1) * sizeof *rolls);
-    const int result = ph_rolls_read(scan->mailboxes, access, scan->list, scan->count, &arena, rolls, err);
-    for (size_t i = 0; result == PH_OK && i < scan->count; i++) {
+    PH_TRY(ph_rolls_read(scan->mailboxes, access, scan->list, scan->count, &arena, rolls, err));
+    for (size_t i = 0; i < scan->count; i++) {
         take_roll(scan, &scan->cursors[i], &rolls[i]);
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 static size_t first_limit(const struct ph_date_scan *scan, size_t wanted)
@@ -317,10 +316,7 @@ static int next_entry(struct ph_date_scan *scan, size_t wanted, struct ph_index_
 {
     struct cursor *first = find_first(scan);
     for (; may_have_earlier(scan, first); first = find_first(scan)) {
-        int result = read_pages(scan, wanted, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(read_pages(scan, wanted, err));
     }
     if (first == NULL) {
         return 0;
@@ -378,17 +374,17 @@ static int read_batch(struct ph_date_scan *scan, size_t size, struct ph_error *e
             count++;
         }
     }
-    int result = more < 0 ? more
-                          : ph_email_index_verify(scan->mailboxes, scan->list, scan->count, entries, count,
-                                                  scan->order.collapses, scan->rows, is_visible, err);
-    if (result == PH_OK && scan->filter != NULL) {
+    PH_TRY(more < 0 ? more
+                    : ph_email_index_verify(scan->mailboxes, scan->list, scan->count, entries, count,
+                                            scan->order.collapses, scan->rows, is_visible, err));
+    if (scan->filter != NULL) {
         struct ph_uuid ids[PH_INDEX_VERIFY_MAX];
         for (size_t i = 0; i < count; i++) {
             ids[i] = entries[i].id;
         }
-        result = scan->filter(ids, count, is_visible, scan->filter_ctx);
+        PH_TRY(scan->filter(ids, count, is_visible, scan->filter_ctx));
     }
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct ph_uuid *key = key_of(scan, &entries[i]);
         if (is_visible[i] && !has_result(scan, key)) {
             ph_hash_index_add(&scan->by_key, ph_hash_uuid(key), (uint32_t)scan->keys.count);
@@ -397,7 +393,7 @@ static int read_batch(struct ph_date_scan *scan, size_t size, struct ph_error *e
             ph_array_push(&scan->dates, entries[i].date_ms);
         }
     }
-    return result == PH_OK ? more : result;
+    return more;
 }
 
 int ph_date_scan_read(struct ph_date_scan *scan, size_t wanted, const struct ph_uuid **out_ids,

@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/optional.h"
 #include "mailbox/email/email_index-private.h"
@@ -125,9 +126,9 @@ static int read_stored(struct build *build, struct ph_error *err)
         struct ph_value params[4];
         const struct ph_db_read read = ph_store_email_index_page(&from, false, READ_ROWS, params);
         const size_t before = build->stored.list.count;
-        int result = ph_db_query_each(build->mailboxes->db, &read, 1, NULL, take_stored, build, err);
-        if (result != PH_OK || build->stored.list.count - before < READ_ROWS) {
-            return result;
+        PH_TRY(ph_db_query_each(build->mailboxes->db, &read, 1, NULL, take_stored, build, err));
+        if (build->stored.list.count - before < READ_ROWS) {
+            return PH_OK;
         }
         from = build->stored.list.items[build->stored.list.count - 1];
     }
@@ -139,8 +140,7 @@ static int add_missing(struct build *build, const struct ph_roll *roll, const st
 {
     const struct ph_index_entry *stored = build->stored.list.items;
     const size_t count = build->stored.list.count;
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < roll->count; i++) {
+    for (size_t i = 0; i < roll->count; i++) {
         const struct ph_index_entry entry = {.mailbox = build->mailbox->id,
                                              .date_ms = roll->list[i].internal_date_ms,
                                              .id = roll->list[i].id,
@@ -155,50 +155,40 @@ static int add_missing(struct build *build, const struct ph_roll *roll, const st
         } else if (!ph_uuid_eq(&found->thread, &entry.thread)) {
             ph_store_email_index_set_thread(&build->plan, &entry);
         }
-        result = flush_if_full(build, err);
+        PH_TRY(flush_if_full(build, err));
     }
-    return result;
+    return PH_OK;
 }
 
 /* Removes the entries of messages that an older release deleted. A later entry stays: its message may still be replicating. */
 static int remove_stale(struct build *build, const bool *is_needed, struct ph_error *err)
 {
     const uint64_t finalized_us = ph_db_finalized_us(build->mailboxes->db);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < build->stored.list.count; i++) {
+    for (size_t i = 0; i < build->stored.list.count; i++) {
         const struct ph_index_entry *entry = &build->stored.list.items[i];
         if (!is_needed[i] && !entry->is_removed && entry->written_us < finalized_us) {
             ph_store_email_index_remove_seen(&build->plan, entry);
-            result = flush_if_full(build, err);
+            PH_TRY(flush_if_full(build, err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int correct(struct build *build, struct ph_error *err)
 {
     static const struct ph_access administrator = {.is_administrator = true};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_roll roll;
-    ph_arena_init(&arena, 0);
     if (build->stored.list.count > 0) {
         qsort(build->stored.list.items, build->stored.list.count, sizeof(struct ph_index_entry),
               by_id_and_date);
     }
-    int result = ph_rolls_read(build->mailboxes, &administrator, build->mailbox, 1, &arena, &roll, err);
+    PH_TRY(ph_rolls_read(build->mailboxes, &administrator, build->mailbox, 1, &arena, &roll, err));
     struct ph_uuid *threads = ph_arena_alloc(&arena, (roll.count + 1) * sizeof *threads);
     bool *is_needed = ph_arena_zalloc(&arena, build->stored.list.count + 1);
-    if (result == PH_OK) {
-        result = ph_threads_find(build->mailboxes, build->mailbox, &roll, threads, err);
-    }
-    if (result == PH_OK) {
-        result = add_missing(build, &roll, threads, is_needed, err);
-    }
-    if (result == PH_OK && !has_triggers(build->mailboxes)) {
-        result = remove_stale(build, is_needed, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_threads_find(build->mailboxes, build->mailbox, &roll, threads, err));
+    PH_TRY(add_missing(build, &roll, threads, is_needed, err));
+    return !has_triggers(build->mailboxes) ? remove_stale(build, is_needed, err) : PH_OK;
 }
 
 bool ph_email_index_build(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
@@ -236,15 +226,12 @@ static int take_state(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
 static int read_states(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
                        enum ph_index_state *out_states, struct ph_error *err)
 {
-    struct ph_value *params = ph_alloc((count + 1) * sizeof *params);
-    struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
+    PH_LOCAL_HEAP struct ph_value *params = ph_alloc((count + 1) * sizeof *params);
+    PH_LOCAL_HEAP struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
     for (size_t i = 0; i < count; i++) {
         reads[i] = ph_store_email_index_state(&list[i].id, &params[i]);
     }
-    int result = ph_db_query_each(mailboxes->db, reads, count, NULL, take_state, out_states, err);
-    free(reads);
-    free(params);
-    return result;
+    return ph_db_query_each(mailboxes->db, reads, count, NULL, take_state, out_states, err);
 }
 
 static bool is_complete(const struct ph_mailboxes *mailboxes, enum ph_index_state state)
@@ -259,10 +246,7 @@ static int complete(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
 {
     if (budget != NULL) {
         size_t messages = 0;
-        const int result = ph_rolls_count(mailboxes, mailbox, 1, &messages, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_rolls_count(mailboxes, mailbox, 1, &messages, err));
         if (messages > *budget) {
             ph_index_builder_add(mailboxes->index_builder, mailbox);
             *index = PH_INDEX_PENDING;
@@ -280,26 +264,22 @@ static int open_all(struct ph_mailboxes *mailboxes, const struct ph_access *acce
                     const struct ph_mailbox *list, size_t count, size_t *budget,
                     enum ph_index_access *out_access, struct ph_error *err)
 {
-    int result = PH_OK;
     *out_access =
         has_index(mailboxes) && ph_db_trusts_derived(mailboxes->db) ? PH_INDEX_USABLE : PH_INDEX_UNUSABLE;
     if (*out_access == PH_INDEX_UNUSABLE || count == 0) {
         return PH_OK;
     }
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = ph_rights_check(mailboxes, access, &list[i], PH_RIGHT_READ, err);
+    for (size_t i = 0; i < count; i++) {
+        PH_TRY(ph_rights_check(mailboxes, access, &list[i], PH_RIGHT_READ, err));
     }
-    enum ph_index_state *states = ph_zalloc(count * sizeof *states);
-    if (result == PH_OK) {
-        result = read_states(mailboxes, list, count, states, err);
-    }
-    for (size_t i = 0; result == PH_OK && *out_access != PH_INDEX_UNUSABLE && i < count; i++) {
+    PH_LOCAL_HEAP enum ph_index_state *states = ph_zalloc(count * sizeof *states);
+    PH_TRY(read_states(mailboxes, list, count, states, err));
+    for (size_t i = 0; *out_access != PH_INDEX_UNUSABLE && i < count; i++) {
         if (!is_complete(mailboxes, states[i])) {
-            result = complete(mailboxes, &list[i], budget, out_access, err);
+            PH_TRY(complete(mailboxes, &list[i], budget, out_access, err));
         }
     }
-    free(states);
-    return result;
+    return PH_OK;
 }
 
 int ph_email_index_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,

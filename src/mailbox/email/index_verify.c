@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks entries of the email index against imapUidTable. */
+#include "base/local.h"
 #include "mailbox/email/email_index-private.h"
 #include "mailbox/email/threads.h"
 #include "mailbox/mailbox-private.h"
@@ -57,7 +58,7 @@ int ph_email_index_verify(struct ph_mailboxes *mailboxes, const struct ph_mailbo
 {
     struct ph_uuid ids[PH_INDEX_VERIFY_MAX];
     struct ph_uuid holders[PH_INDEX_VERIFY_MAX];
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     if (count == 0) {
         return PH_OK;
     }
@@ -66,17 +67,15 @@ int ph_email_index_verify(struct ph_mailboxes *mailboxes, const struct ph_mailbo
         holders[i] = entries[i].mailbox;
         out_is_visible[i] = false;
     }
-    ph_arena_init(&arena, 0);
-    int result = ph_email_rows_load(rows, mailboxes->db, ids, count, holders, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_email_rows_load(rows, mailboxes->db, ids, count, holders, err));
+    for (size_t i = 0; i < count; i++) {
         const struct ph_message_row *row = find_row(rows, &entries[i], needs_threads, &out_is_visible[i]);
         const bool lacks_thread = needs_threads && !ph_index_entry_has_thread(&entries[i]);
         if (row != NULL && lacks_thread) {
-            result = read_thread(mailboxes, list, list_count, &entries[i], row->uid, err);
+            PH_TRY(read_thread(mailboxes, list, list_count, &entries[i], row->uid, err));
         } else if (row == NULL && !lacks_thread && mailboxes->caps.writes_arrive_late) {
-            result = check_listed(mailboxes, &entries[i], &arena, &out_is_visible[i], err);
+            PH_TRY(check_listed(mailboxes, &entries[i], &arena, &out_is_visible[i], err));
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/fts/message_text.h"
 #include "mailbox/message/content_ahead.h"
@@ -99,10 +100,9 @@ static void complete_page(struct ph_mail_scan *scan)
             rows[count++] = &scan->states[i].row;
         }
     }
-    struct ph_summary summary;
+    PH_LOCAL(ph_summary_fini) struct ph_summary summary;
     ph_summary_init(&summary);
     ph_messages_complete(scan->mailboxes, rows, count, &summary, &scan->page_arena);
-    ph_summary_fini(&summary);
 }
 
 /* Rows arrive in the order of the page, so the search for a row's place starts at the previous place. */
@@ -146,29 +146,25 @@ int ph_mail_scan_load(struct ph_mail_scan *scan, const struct ph_uuid *mailbox, 
     }
     const unsigned wants =
         PH_LISTING_ENVELOPE | (scan->depth == PH_MAIL_SCAN_FIELDS ? 0U : PH_LISTING_STRUCTURE);
-    int result = ph_store_message_listing(db, mailbox, runs, run_count, wants, take_row, scan, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_store_message_listing(db, mailbox, runs, run_count, wants, take_row, scan, err));
+    for (size_t i = 0; i < count; i++) {
         if (!scan->states[i].exists) { /* it was deleted, or has another key now */
-            result = ph_store_message_state_get(db, mailbox, &roll->list[positions[i]].id, 1,
-                                                &scan->page_arena, &scan->states[i], err);
+            PH_TRY(ph_store_message_state_get(db, mailbox, &roll->list[positions[i]].id, 1, &scan->page_arena,
+                                              &scan->states[i], err));
         }
     }
-    if (result == PH_OK) {
-        complete_page(scan);
-    }
-    return result;
+    complete_page(scan);
+    return PH_OK;
 }
 
 int ph_mail_scan_load_ids(struct ph_mail_scan *scan, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
                           size_t count, struct ph_error *err)
 {
     begin_page(scan, count);
-    const int result = ph_store_message_state_get(scan->mailboxes->db, mailbox, ids, count, &scan->page_arena,
-                                                  scan->states, err);
-    if (result == PH_OK) {
-        complete_page(scan);
-    }
-    return result;
+    PH_TRY(ph_store_message_state_get(scan->mailboxes->db, mailbox, ids, count, &scan->page_arena,
+                                      scan->states, err));
+    complete_page(scan);
+    return PH_OK;
 }
 
 int ph_mail_scan_select(struct ph_mail_scan *scan, size_t index, const struct ph_message_row **out_row,
@@ -276,11 +272,9 @@ static int convert_to_utf8(struct ph_mail_scan *scan, struct ph_bytes *fields, s
         return PH_OK;
     }
     const bool needs_structure = ph_raw_text_needs_structure(*fields, &scan->arena);
-    const int result = needs_structure ? read_structure(scan, err) : PH_OK;
-    if (result == PH_OK) {
-        *fields = ph_raw_text_fields(*fields, needs_structure ? scan->root : NULL, &scan->arena);
-    }
-    return result;
+    PH_TRY(needs_structure ? read_structure(scan, err) : PH_OK);
+    *fields = ph_raw_text_fields(*fields, needs_structure ? scan->root : NULL, &scan->arena);
+    return PH_OK;
 }
 
 static int read_header(struct ph_mail_scan *scan, struct ph_error *err)

@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "mailbox/email/email_index-private.h"
 #include "mailbox/email/threads.h"
 #include "mailbox/mailbox-private.h"
@@ -32,35 +33,31 @@ static int take_entries(struct ph_rows *rows, size_t index, void *ctx, struct ph
 /* The unknown thread is read first. An entry that another request moves out of it in the meantime is then found in its thread. */
 static int read_entries(struct search *search, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const size_t count = search->thread_count + 1;
     struct ph_uuid *threads = ph_arena_zalloc(&arena, count * sizeof *threads);
     struct ph_value(*params)[2] = ph_arena_alloc(&arena, search->count * sizeof *params);
     struct ph_db_read *reads = ph_arena_alloc(&arena, search->count * sizeof *reads);
-    int result = PH_OK;
     memcpy(threads + 1, search->threads, search->thread_count * sizeof *threads);
-    for (size_t at = 0; result == PH_OK && at < count; at += THREADS_PER_READ) {
+    for (size_t at = 0; at < count; at += THREADS_PER_READ) {
         const size_t size = count - at < THREADS_PER_READ ? count - at : THREADS_PER_READ;
         const struct ph_value wanted = ph_list(threads + at, sizeof *threads, size, &arena);
         for (size_t i = 0; i < search->count; i++) {
             reads[i] = ph_store_email_index_threads(&search->list[i].id, wanted, params[i]);
         }
-        result =
-            ph_db_query_each(search->mailboxes->db, reads, search->count, NULL, take_entries, search, err);
+        PH_TRY(
+            ph_db_query_each(search->mailboxes->db, reads, search->count, NULL, take_entries, search, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* A failure only makes the next request find these threads again. */
 static void store_threads(const struct search *search, const struct ph_index_entry *entries,
                           const bool *was_unknown, size_t count)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     struct ph_error trouble = {0};
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     for (size_t i = 0; i < count; i++) {
         if (was_unknown[i] && ph_index_entry_has_thread(&entries[i])) {
@@ -70,7 +67,6 @@ static void store_threads(const struct search *search, const struct ph_index_ent
     if (plan.count > 0 && ph_db_apply(search->mailboxes->db, &plan, &trouble) != PH_OK) {
         ph_log_event(search->mailboxes->log, PH_LOG_WARNING, "email-index", "%s", trouble.text);
     }
-    ph_arena_fini(&arena);
 }
 
 /* Reports whether the message of ENTRY, which is no longer visible in its mailbox, is in another one of the search. It may have been

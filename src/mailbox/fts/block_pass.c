@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/hash_index.h"
+#include "base/local.h"
 #include "mailbox/email/roll.h"
 #include "mailbox/fts/block_index-private.h"
 #include "store/message/listing.h"
@@ -66,9 +67,8 @@ static int report(const struct pass *pass, unsigned made, struct ph_error *err)
 static int flush(struct pass *pass, struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = pass->worker->mailboxes;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     if (pass->entries.len > 0) {
         const struct ph_uuid block = ph_uuid_gen_next(mailboxes->ids);
@@ -79,8 +79,7 @@ static int flush(struct pass *pass, struct ph_error *err)
         ph_store_text_block_remove(&plan, pass->mailbox, &pass->replaced.items[i]);
         ph_run_cache_forget(pass->worker->cache, &pass->replaced.items[i]);
     }
-    int result = plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
+    const int result = plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
     ph_buf_clear(&pass->entries);
     ph_buf_clear(&pass->ids);
     pass->replaced.count = 0;
@@ -303,8 +302,7 @@ static int add_entries(struct pass *pass, const struct ph_listing_run *runs, siz
 static int add_missing(struct pass *pass, struct ph_error *err)
 {
     const bool has_ranges = !pass->worker->mailboxes->caps.reads_by_key;
-    int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < pass->roll.count;) {
+    for (size_t at = 0; at < pass->roll.count;) {
         struct ph_listing_run runs[ROWS_AT_ONCE];
         size_t count = 0;
         for (unsigned wanted = 0; at < pass->roll.count && wanted < ROWS_AT_ONCE; at++) {
@@ -319,9 +317,9 @@ static int add_missing(struct pass *pass, struct ph_error *err)
             }
             wanted++;
         }
-        result = count == 0 ? PH_OK : add_entries(pass, runs, count, err);
+        PH_TRY(count == 0 ? PH_OK : add_entries(pass, runs, count, err));
     }
-    return result;
+    return PH_OK;
 }
 
 static bool is_large(const struct pass *pass, const struct ph_text_block_row *row)

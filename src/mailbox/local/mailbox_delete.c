@@ -2,8 +2,8 @@
 /*
  * Empties a mailbox, and removes it in a transaction that fails if a message has arrived.
  */
-#include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/local/backend.h"
 #include "mailbox/message/vault.h"
@@ -15,29 +15,23 @@
 int ph_local_empty_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, bool is_kept,
                            struct ph_error *err)
 {
-    struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
+    PH_LOCAL_HEAP struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
     size_t count;
     struct ph_pop3_floor floor;
     int result;
     while ((result = ph_mailbox_first_ids(mailboxes, &mailbox->id, ids, &count, &floor, err)) == PH_OK &&
            count > 0) {
         result = is_kept ? ph_vault_keep(mailboxes, mailbox, ids, count, err) : PH_OK;
-        if (result == PH_OK) {
-            result = ph_mailbox_expunge_ids(mailboxes, mailbox, NULL, ids, count, floor.has_late, err);
-        }
-        if (result != PH_OK) {
-            break;
-        }
+        PH_TRY(result);
+        PH_TRY(ph_mailbox_expunge_ids(mailboxes, mailbox, NULL, ids, count, floor.has_late, err));
     }
-    free(ids);
     return result;
 }
 
 int ph_local_remove_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                             struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
     ph_store_mailbox_require_empty(&plan, row);
@@ -45,7 +39,5 @@ int ph_local_remove_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mail
     ph_retired_ids_add(mailboxes, row, true, &plan);
     ph_store_mailbox_remove(&plan, row);
     ph_news_named(mailboxes, &plan, row->user, &(struct ph_feed_name){PH_FEED_DELETED, row->name, {0}});
-    int result = ph_mailbox_remove_rows(mailboxes, row, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_mailbox_remove_rows(mailboxes, row, &plan, err);
 }

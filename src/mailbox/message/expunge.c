@@ -5,6 +5,7 @@
  */
 #include "mailbox/message/expunge.h"
 
+#include "base/local.h"
 #include "blob/james/sharing.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/deleter/deleter.h"
@@ -179,15 +180,13 @@ int ph_expunge_unlisted(struct ph_mailboxes *mailboxes, const struct ph_message_
     const struct ph_uuid *mailbox = &rows[0].mailbox_id;
     struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL, {0}, NULL, 0, count, true};
     const struct ph_value *modseq;
-    int result = PH_OK;
     expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct ph_uuid id = rows[i].message_id;
-        result = expunge_one(&id, &rows[i], &expunging, err);
+        PH_TRY(expunge_one(&id, &rows[i], &expunging, err));
     }
-    result = result == PH_OK ? remove_james_content(&expunging, err) : result;
-    return result == PH_OK ? announce(mailboxes, mailbox, expunging.gone, count, true, plan, &modseq, err)
-                           : result;
+    PH_TRY(remove_james_content(&expunging, err));
+    return announce(mailboxes, mailbox, expunging.gone, count, true, plan, &modseq, err);
 }
 
 int ph_expunge_with(ph_expunge_reader *read, struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,

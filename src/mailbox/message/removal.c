@@ -7,6 +7,7 @@
 #include "mailbox/message/removal.h"
 
 #include "account/holds.h"
+#include "base/local.h"
 #include "mailbox/hidden.h"
 #include "mailbox/message/transfer.h"
 #include "mailbox/message/vault.h"
@@ -58,11 +59,10 @@ int ph_removal_find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox
         has_suffix(mailbox->user, PH_BYTES(PH_HIDDEN_UPLOADS))) {
         return PH_OK;
     }
-    const int result = update_owner(mailboxes, &out_holding->mailbox, arena, err);
-    return result == PH_OK && may_be_held
-               ? ph_holds_apply(mailboxes->accounts, account_of(&out_holding->mailbox), PH_DB_THIS_DATACENTER,
-                                &out_holding->is_held, err)
-               : result;
+    PH_TRY(update_owner(mailboxes, &out_holding->mailbox, arena, err));
+    return may_be_held ? ph_holds_apply(mailboxes->accounts, account_of(&out_holding->mailbox),
+                                        PH_DB_THIS_DATACENTER, &out_holding->is_held, err)
+                       : PH_OK;
 }
 
 /* ---- The check ---- */
@@ -71,10 +71,10 @@ int ph_removal_find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox
 static int find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, struct ph_arena *arena,
                      struct ph_holding *out_holding, struct ph_error *err)
 {
-    const int result = ph_removal_find_hold(mailboxes, from, arena, out_holding, err);
-    return result == PH_OK && out_holding->is_held && is_vault(from)
+    PH_TRY(ph_removal_find_hold(mailboxes, from, arena, out_holding, err));
+    return out_holding->is_held && is_vault(from)
                ? ph_fail(err, PH_EDENIED, "the vault is under a legal hold: see `posthouse hold list`")
-               : result;
+               : PH_OK;
 }
 
 /* Fails unless the vault has each of IDS that is in FROM. OUT_IS_KEPT, unless it is NULL, marks those that the vault has. */
@@ -82,9 +82,8 @@ static int check_chunk(struct ph_mailboxes *mailboxes, const struct ph_mailbox *
                        const struct ph_uuid *ids, size_t count, bool *out_is_kept, struct ph_error *err)
 {
     static const struct ph_access administrator = {.is_administrator = true};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_mailbox vault;
-    ph_arena_init(&arena, 0);
     struct ph_message_state *sources = ph_arena_zalloc(&arena, count * sizeof *sources);
     struct ph_message_state *copies = ph_arena_zalloc(&arena, count * sizeof *copies);
     int result =
@@ -100,25 +99,23 @@ static int check_chunk(struct ph_mailboxes *mailboxes, const struct ph_mailbox *
                  : result;
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         if (sources[i].exists && !copies[i].exists) {
-            result = ph_fail(err, PH_EUNAVAILABLE, "a message has no copy in the vault, and was not deleted");
+            return ph_fail(err, PH_EUNAVAILABLE, "a message has no copy in the vault, and was not deleted");
         } else if (out_is_kept != NULL) {
             out_is_kept[i] = copies[i].exists;
         }
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
 static int check_kept(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
                       const struct ph_uuid *ids, size_t count, bool *out_is_kept, struct ph_error *err)
 {
-    int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < count; at += PH_EXPUNGE_CHUNK) {
-        result = check_chunk(mailboxes, from, ids + at,
-                             count - at < PH_EXPUNGE_CHUNK ? count - at : PH_EXPUNGE_CHUNK,
-                             out_is_kept == NULL ? NULL : out_is_kept + at, err);
+    for (size_t at = 0; at < count; at += PH_EXPUNGE_CHUNK) {
+        PH_TRY(check_chunk(mailboxes, from, ids + at,
+                           count - at < PH_EXPUNGE_CHUNK ? count - at : PH_EXPUNGE_CHUNK,
+                           out_is_kept == NULL ? NULL : out_is_kept + at, err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int check_items(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
@@ -126,9 +123,9 @@ static int check_items(struct ph_mailboxes *mailboxes, const struct ph_mailbox *
                        struct ph_error *err)
 {
     struct ph_holding holding;
-    const int result = find_hold(mailboxes, from, arena, &holding, err);
-    if (result != PH_OK || !holding.is_held) {
-        return result;
+    PH_TRY(find_hold(mailboxes, from, arena, &holding, err));
+    if (!holding.is_held) {
+        return PH_OK;
     }
     struct ph_uuid *ids = ph_arena_alloc(arena, count * sizeof *ids);
     for (size_t i = 0; i < count; i++) {
@@ -180,36 +177,31 @@ int ph_expunge_selected(struct ph_mailboxes *mailboxes, const struct ph_mailbox 
                         const struct ph_selected *selected, struct ph_plan *plan, size_t *out_found,
                         const struct ph_value **out_modseq, struct ph_error *err)
 {
-    const int result =
-        mailboxes->backend->expunge_selected(mailboxes, &from->id, selected->items, selected->count,
-                                             selected->only_marked, plan, out_found, out_modseq, err);
-    return result == PH_OK && (!selected->is_retry || mailboxes->caps.has_remote_reads)
+    PH_TRY(mailboxes->backend->expunge_selected(mailboxes, &from->id, selected->items, selected->count,
+                                                selected->only_marked, plan, out_found, out_modseq, err));
+    return !selected->is_retry || mailboxes->caps.has_remote_reads
                ? check_items(mailboxes, from, selected->items, selected->count, plan->arena, err)
-               : result;
+               : PH_OK;
 }
 
 int ph_expunge_replaced(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
                         const struct ph_news_item *item, struct ph_plan *plan, size_t *out_found,
                         const struct ph_value **out_modseq, struct ph_error *err)
 {
-    const int result =
-        mailboxes->backend->expunge_replaced(mailboxes, &from->id, item, plan, out_found, out_modseq, err);
-    return result == PH_OK ? check_items(mailboxes, from, item, 1, plan->arena, err) : result;
+    PH_TRY(
+        mailboxes->backend->expunge_replaced(mailboxes, &from->id, item, plan, out_found, out_modseq, err));
+    return check_items(mailboxes, from, item, 1, plan->arena, err);
 }
 
 int ph_removal_prepare_transfer(const struct ph_transfer *transfer, struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = transfer->mailboxes;
     struct ph_holding holding = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = transfer->is_move ? find_hold(mailboxes, transfer->from, &arena, &holding, err) : PH_OK;
-    if (result == PH_OK && holding.is_held && !ph_bytes_eq(holding.mailbox.user, transfer->to->user)) {
-        result = ph_vault_keep(mailboxes, &holding.mailbox, transfer->ids, transfer->count, err);
-        result = result == PH_OK
-                     ? check_kept(mailboxes, &holding.mailbox, transfer->ids, transfer->count, NULL, err)
-                     : result;
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(transfer->is_move ? find_hold(mailboxes, transfer->from, &arena, &holding, err) : PH_OK);
+    if (holding.is_held && !ph_bytes_eq(holding.mailbox.user, transfer->to->user)) {
+        PH_TRY(ph_vault_keep(mailboxes, &holding.mailbox, transfer->ids, transfer->count, err));
+        PH_TRY(check_kept(mailboxes, &holding.mailbox, transfer->ids, transfer->count, NULL, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

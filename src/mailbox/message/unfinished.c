@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/message/unfinished.h"
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/expunge-private.h"
@@ -70,14 +71,14 @@ static int probe(struct ph_mailboxes *mailboxes, struct suspects *suspects, stru
         }
     }
     suspects->count = kept;
-    const int result = kept == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
-    return result == PH_OK ? drop_listed(mailboxes->db, suspects, true, arena, err) : result;
+    PH_TRY(kept == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err));
+    return drop_listed(mailboxes->db, suspects, true, arena, err);
 }
 
 /* Drops the suspects of a deletion record that arrived after they were read. It may still have to copy them into the vault. */
 static int drop_recorded(struct ph_db *db, struct suspects *suspects, struct ph_error *err)
 {
-    struct ph_deletions deletions = {0};
+    PH_LOCAL(ph_deletions_fini) struct ph_deletions deletions = {0};
     size_t kept = 0;
     const int result = suspects->count == 0 ? PH_OK
                                             : ph_store_deletion_list(db, &suspects->states[0]->row.mailbox_id,
@@ -91,7 +92,6 @@ static int drop_recorded(struct ph_db *db, struct suspects *suspects, struct ph_
         }
     }
     suspects->count = kept;
-    ph_deletions_fini(&deletions);
     return result;
 }
 
@@ -104,39 +104,35 @@ static int remove_rows(struct ph_mailboxes *mailboxes, const struct suspects *su
     for (size_t i = 0; i < suspects->count; i++) {
         rows[i] = suspects->states[i]->row;
     }
-    int result = ph_expunge_unlisted(mailboxes, rows, suspects->count, &plan, err);
-    result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
-    if (result == PH_OK) {
-        for (size_t i = 0; i < suspects->count; i++) {
-            suspects->states[i]->exists = false;
-        }
-        char mailbox[PH_UUID_TEXT_LEN + 1];
-        ph_uuid_format(&rows[0].mailbox_id, mailbox);
-        ph_log_event(mailboxes->log, PH_LOG_INFO, "deletion-completed",
-                     "completed the interrupted deletion of %zu messages in mailbox %s", suspects->count,
-                     mailbox);
+    PH_TRY(ph_expunge_unlisted(mailboxes, rows, suspects->count, &plan, err));
+    PH_TRY(ph_db_apply(mailboxes->db, &plan, err));
+    for (size_t i = 0; i < suspects->count; i++) {
+        suspects->states[i]->exists = false;
     }
-    return result;
+    char mailbox[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&rows[0].mailbox_id, mailbox);
+    ph_log_event(mailboxes->log, PH_LOG_INFO, "deletion-completed",
+                 "completed the interrupted deletion of %zu messages in mailbox %s", suspects->count,
+                 mailbox);
+    return PH_OK;
 }
 
 /* Gives the messages that the probe has put into the maildrop their other listing rows. */
 static int list_delivered(struct ph_mailboxes *mailboxes, const struct suspects *probed, struct ph_error *err)
 {
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < probed->count; i++) {
+    for (size_t i = 0; i < probed->count; i++) {
         const struct ph_message_state *state = probed->states[i];
         const struct ph_news_item item = {.id = state->row.message_id};
         struct ph_unfinished write = {state->row.mailbox_id, &item, 1};
-        result = state->exists ? mailboxes->backend->settle_write(mailboxes, &write, false, err) : PH_OK;
+        PH_TRY(state->exists ? mailboxes->backend->settle_write(mailboxes, &write, false, err) : PH_OK);
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_unfinished_complete(struct ph_mailboxes *mailboxes, struct ph_message_state *states, size_t count,
                            struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct suspects suspects = {.states = (struct ph_message_state **)ph_arena_alloc(
                                     &arena, (count + 1) * sizeof(struct ph_message_state *))};
     for (size_t i = 0; i < count; i++) {
@@ -144,18 +140,16 @@ int ph_unfinished_complete(struct ph_mailboxes *mailboxes, struct ph_message_sta
             suspects.states[suspects.count++] = &states[i];
         }
     }
-    int result = drop_listed(mailboxes->db, &suspects, false, &arena, err);
-    result = result == PH_OK ? drop_listed(mailboxes->db, &suspects, true, &arena, err) : result;
-    result = result == PH_OK ? drop_recorded(mailboxes->db, &suspects, err) : result;
+    PH_TRY(drop_listed(mailboxes->db, &suspects, false, &arena, err));
+    PH_TRY(drop_listed(mailboxes->db, &suspects, true, &arena, err));
+    PH_TRY(drop_recorded(mailboxes->db, &suspects, err));
     const struct suspects probed = {
         (struct ph_message_state **)ph_arena_copy(&arena, (const void *)suspects.states,
                                                   (suspects.count + 1) * sizeof(struct ph_message_state *)),
         suspects.count};
-    result = result == PH_OK ? probe(mailboxes, &suspects, &arena, err) : result;
-    result = result == PH_OK && suspects.count > 0 ? remove_rows(mailboxes, &suspects, &arena, err) : result;
-    result = result == PH_OK ? list_delivered(mailboxes, &probed, err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(probe(mailboxes, &suspects, &arena, err));
+    PH_TRY(suspects.count > 0 ? remove_rows(mailboxes, &suspects, &arena, err) : PH_OK);
+    return list_delivered(mailboxes, &probed, err);
 }
 
 /* ---- In the background ---- */

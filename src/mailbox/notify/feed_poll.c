@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/hash.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
@@ -114,12 +115,11 @@ static int add_metadata(const struct ph_feed_poll *poll, const struct ph_mailbox
     const struct ph_bytes roots[] = {PH_BYTES("/private"), PH_BYTES("/shared")};
     const struct ph_metadata_names names = {roots, 2, UINT_MAX};
     struct ph_metadata_entry *found = NULL;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     size_t count = 0;
-    ph_arena_init(&arena, 0);
-    int result = ph_metadata_get(poll->mailboxes, &poll->access, mailbox, &names, poll->metadata, &arena,
-                                 &found, &count, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_metadata_get(poll->mailboxes, &poll->access, mailbox, &names, poll->metadata, &arena, &found,
+                           &count, err));
+    for (size_t i = 0; i < count; i++) {
         if (found[i].has_value) {
             const struct ph_bytes name = ph_metadata_feed_name(
                 &snapshot->arena, mailbox == NULL ? PH_BYTES("") : mailbox->name, found[i].name);
@@ -127,8 +127,7 @@ static int add_metadata(const struct ph_feed_poll *poll, const struct ph_mailbox
                           (struct entry){PH_FEED_METADATA, name, ph_hash_bytes(found[i].value)});
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* Returns NULL after a failure. */

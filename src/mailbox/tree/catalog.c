@@ -12,6 +12,7 @@
 
 #include "account/identity.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/statement_ids.h"
 #include "mailbox/acl/shares.h"
@@ -486,53 +487,49 @@ static int settle(struct ph_catalog *catalog, struct ph_error *err)
     if (is_moving(catalog) || is_unclaimed(catalog)) {
         return PH_OK;
     }
-    int result = examine(catalog, err);
-    for (unsigned round = 0; result == PH_OK && round < ROUNDS_MAX; round++) {
+    PH_TRY(examine(catalog, err));
+    for (unsigned round = 0; round < ROUNDS_MAX; round++) {
         if (catalog->plan.count == 0 && finish_overdue(catalog) == PH_OK) {
             break;
         }
-        result = look_again(catalog, err);
-        if (result != PH_OK || !has_same_owner(catalog, owner)) {
-            return result;
+        PH_TRY(look_again(catalog, err));
+        if (!has_same_owner(catalog, owner)) {
+            return PH_OK;
         }
         if (catalog->plan.count > 0) {
-            result = apply(catalog, err);
-            result = result == PH_OK ? read_and_examine(catalog, false, err) : result;
+            PH_TRY(apply(catalog, err));
+            PH_TRY(read_and_examine(catalog, false, err));
         }
     }
-    if (result == PH_OK) {
-        adopt_disputed(catalog);
-    }
-    if (result == PH_OK && catalog->adoptions.count > 0) {
+    adopt_disputed(catalog);
+    if (catalog->adoptions.count > 0) {
         (void)!ph_db_apply(catalog->mailboxes->db, &catalog->adoptions,
                            &(struct ph_error){0}); /* or the next listing does */
     }
-    return result;
+    return PH_OK;
 }
 
 static int visit(const struct ph_catalog *catalog, ph_catalog_visitor *each, void *ctx)
 {
     const bool has_rival = is_unclaimed(catalog);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && each != NULL && i < catalog->names.count; i++) {
+    for (size_t i = 0; each != NULL && i < catalog->names.count; i++) {
         const struct ph_catalog_entry *entry =
             find_entry(catalog, catalog->entries.count, &catalog->names.items[i].id);
-        result = entry != NULL && (entry->is_closed || (has_rival && !entry->is_listed))
-                     ? PH_OK
-                     : each(&catalog->names.items[i], ctx);
+        PH_TRY(entry != NULL && (entry->is_closed || (has_rival && !entry->is_listed))
+                   ? PH_OK
+                   : each(&catalog->names.items[i], ctx));
     }
-    return result;
+    return PH_OK;
 }
 
 static int settle_and_visit(struct ph_catalog *catalog, ph_catalog_visitor *each, void *ctx,
                             struct ph_error *err)
 {
-    int result = PH_OK;
     if (catalog->mailboxes->caps.has_catalog) {
         match(catalog);
-        result = settle(catalog, err);
+        PH_TRY(settle(catalog, err));
     }
-    return result == PH_OK ? visit(catalog, each, ctx) : result;
+    return visit(catalog, each, ctx);
 }
 
 static void release(struct ph_catalog *catalog)
@@ -602,14 +599,12 @@ int ph_catalog_verify(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
         return PH_OK;
     }
     struct ph_mailbox_row own = {.id = row->id};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &own, err);
+    PH_LOCAL_ARENA(arena);
+    const int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &own, err);
     if (result == PH_ENOTFOUND ||
         (result == PH_OK && (!ph_bytes_eq(own.user, row->user) || !ph_bytes_eq(own.name, row->name)))) {
-        result = ph_catalog_settle(mailboxes, row->user, &row->id, err);
-        result = result == PH_OK ? 1 : result;
+        PH_TRY(ph_catalog_settle(mailboxes, row->user, &row->id, err));
+        return 1;
     }
-    ph_arena_fini(&arena);
     return result;
 }

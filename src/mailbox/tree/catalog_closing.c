@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "mailbox/acl/shares.h"
@@ -17,9 +18,8 @@
 int ph_catalog_close(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *rows, size_t count,
                      bool ends_account, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     plan.is_everywhere = ph_db_may_lag(mailboxes->db);
     const struct ph_bytes owner = ph_catalog_owner_of(mailboxes, rows[0].user, ends_account, &arena);
@@ -37,7 +37,6 @@ int ph_catalog_close(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row
         ph_path_cache_drop(mailboxes->paths, &rows[i]);
     }
     ph_shares_forget(mailboxes);
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -46,9 +45,8 @@ static int restore(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const 
                    struct ph_error *err)
 {
     struct ph_mailbox_row own = {.id = row->id};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &own, err);
     if (result == PH_ENOTFOUND) {
@@ -56,42 +54,37 @@ static int restore(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const 
         ph_store_mailbox_set_by_id(&plan, &own);
         result = PH_OK;
     }
-    if (result == PH_OK && mailboxes->caps.has_james_names) {
+    PH_TRY(result);
+    if (mailboxes->caps.has_james_names) {
         struct ph_mailbox_row holder = own;
         const bool is_taken =
             ph_store_mailbox_get(mailboxes->db, &holder, NULL) == PH_OK && !ph_uuid_eq(&holder.id, &own.id);
         own.name = is_taken ? ph_catalog_spare_name(own.name, &own.id, &arena) : own.name;
         ph_store_mailbox_add(&plan, &own, 0);
     }
-    if (result == PH_OK) {
-        /* A rename may not have replicated yet. Without a name in the catalog, listings read the own row until all datacenters agree. */
-        own.name = ph_mailbox_name_is_inbox(own.name) ? own.name : PH_BYTES("");
-        ph_catalog_put(mailboxes, owner, &own, &plan);
-        ph_catalog_remove_closed(owner, &row->id, &plan);
-        result = ph_db_apply(mailboxes->db, &plan, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    /* A rename may not have replicated yet. Without a name in the catalog, listings read the own row until all datacenters agree. */
+    own.name = ph_mailbox_name_is_inbox(own.name) ? own.name : PH_BYTES("");
+    ph_catalog_put(mailboxes, owner, &own, &plan);
+    ph_catalog_remove_closed(owner, &row->id, &plan);
+    return ph_db_apply(mailboxes->db, &plan, err);
 }
 
 int ph_catalog_reopen(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const int result = restore(mailboxes, ph_catalog_owner_of(mailboxes, row->user, false, &arena), row, err);
-    ph_arena_fini(&arena);
-    return result == PH_OK ? ph_catalog_settle(mailboxes, row->user, NULL, err) : result;
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(restore(mailboxes, ph_catalog_owner_of(mailboxes, row->user, false, &arena), row, err));
+    return ph_catalog_settle(mailboxes, row->user, NULL, err);
 }
 
 /* A failure to reach another datacenter does not hide the messages that this one has. */
 static int find_empty(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, struct ph_error *err)
 {
-    int result = ph_mailbox_check_empty(mailboxes, id, err);
-    if (result == PH_OK && ph_db_may_lag(mailboxes->db)) {
-        result = ph_store_catch_up_mailbox(mailboxes->db, id, err);
-        result = result == PH_OK ? ph_mailbox_check_empty(mailboxes, id, err) : result;
+    PH_TRY(ph_mailbox_check_empty(mailboxes, id, err));
+    if (ph_db_may_lag(mailboxes->db)) {
+        PH_TRY(ph_store_catch_up_mailbox(mailboxes->db, id, err));
+        PH_TRY(ph_mailbox_check_empty(mailboxes, id, err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes owner,
@@ -103,9 +96,8 @@ int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
         entry->id, user, entry->is_closed ? entry->closed_name : ph_bytes_str(lost_name),
         entry->is_closed ? entry->closed_uid_validity : (uint32_t)entry->listed_s};
     struct ph_mailbox_row own = {.id = entry->id};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     int result = find_empty(mailboxes, &entry->id, err);
     const int found =
@@ -117,12 +109,11 @@ int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
     }
     if (result == PH_OK) {
         ph_catalog_remove(owner, entry, &plan);
-        result = ph_db_apply(mailboxes->db, &plan, err);
+        PH_TRY(ph_db_apply(mailboxes->db, &plan, err));
     } else if (result == PH_ECONFLICT) {
-        result = restore(mailboxes, owner, &row, err);
-        result = result == PH_OK ? 1 : result;
+        PH_TRY(restore(mailboxes, owner, &row, err));
+        return 1;
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -131,9 +122,9 @@ int ph_catalog_purge(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, s
 {
     const struct ph_mailbox_row row = {*id, PH_BYTES("#" PH_HIDDEN_UPLOADS), PH_BYTES("Deleted"), 0};
     const struct ph_mailbox mailbox = {row.id, row.user, row.name, row.uid_validity};
-    int result = ph_store_catch_up_mailbox(mailboxes->db, id, err);
-    result = result == PH_OK ? mailboxes->backend->empty_mailbox(mailboxes, &mailbox, false, err) : result;
-    return result == PH_OK ? mailboxes->backend->remove_mailbox(mailboxes, &row, err) : result;
+    PH_TRY(ph_store_catch_up_mailbox(mailboxes->db, id, err));
+    PH_TRY(mailboxes->backend->empty_mailbox(mailboxes, &mailbox, false, err));
+    return mailboxes->backend->remove_mailbox(mailboxes, &row, err);
 }
 
 /* ---- When no write can be in flight any more ---- */
@@ -198,9 +189,8 @@ static int attempt(struct ph_retry *retry, struct ph_error *err)
 int ph_catalog_closed(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *rows, size_t count,
                       bool ends_account, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const struct ph_bytes user = rows[0].user;
     const struct ph_bytes owner = ph_catalog_owner_of(mailboxes, user, ends_account, &arena);
@@ -224,7 +214,5 @@ int ph_catalog_closed(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
     memcpy(sweep->ids + count, user.ptr, user.len);
     memcpy((char *)(sweep->ids + count) + user.len, owner.ptr, owner.len);
     ph_retries_add(mailboxes->node.retries, &sweep->retry, PH_CATALOG_WRITE_SECONDS * 1000);
-    const int result = plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
 }

@@ -6,6 +6,7 @@
 
 #include "account/identity.h"
 #include "account/unclaimed.h"
+#include "base/local.h"
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
 
@@ -94,11 +95,11 @@ int ph_catalog_get(struct ph_db *db, struct ph_bytes owner, const struct ph_uuid
     const struct ph_bytes keys[] = {key_of(id, "", arena), key_of(id, "-", arena)};
     struct ph_bytes values[2] = {0};
     *out_entry = (struct ph_catalog_entry){.id = *id};
-    const int result = ph_records_get(db, PH_RECORD_CATALOG, owners, keys, 2, arena, values, err);
-    for (size_t i = 0; result == PH_OK && i < 2; i++) {
+    PH_TRY(ph_records_get(db, PH_RECORD_CATALOG, owners, keys, 2, arena, values, err));
+    for (size_t i = 0; i < 2; i++) {
         (void)ph_catalog_parse(&(struct ph_record_entry){keys[i], values[i]}, arena, out_entry);
     }
-    return result;
+    return PH_OK;
 }
 
 bool ph_catalog_is_unclaimed(const struct ph_mailboxes *mailboxes, struct ph_bytes user)
@@ -114,18 +115,15 @@ int ph_catalog_check_rival(struct ph_mailboxes *mailboxes, const struct ph_mailb
         return PH_OK;
     }
     struct ph_catalog_entry entry = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = ph_catalog_get(mailboxes->db, ph_catalog_owner_of(mailboxes, row->user, false, &arena),
-                                &row->id, &arena, &entry, err);
-    if (result == PH_OK &&
-        (!entry.is_listed ||
-         ph_unclaimed_check(mailboxes->accounts, ph_hidden_account(row->user), false, NULL) != PH_OK)) {
-        result = ph_fail(err, PH_EUNAVAILABLE, "another datacenter has also added user %.*s",
-                         (int)row->user.len, (const char *)row->user.ptr);
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_catalog_get(mailboxes->db, ph_catalog_owner_of(mailboxes, row->user, false, &arena), &row->id,
+                          &arena, &entry, err));
+    if (!entry.is_listed ||
+        ph_unclaimed_check(mailboxes->accounts, ph_hidden_account(row->user), false, NULL) != PH_OK) {
+        return ph_fail(err, PH_EUNAVAILABLE, "another datacenter has also added user %.*s",
+                       (int)row->user.len, (const char *)row->user.ptr);
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_catalog_check_replicated(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
@@ -139,16 +137,14 @@ int ph_catalog_check_replicated(struct ph_mailboxes *mailboxes, const struct ph_
         return PH_OK;
     }
     struct ph_catalog_entry entry = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = ph_catalog_get(mailboxes->db, ph_catalog_owner_of(mailboxes, row->user, false, &arena),
-                                &row->id, &arena, &entry, err);
-    if (result == PH_OK && entry.listed_s + 1 >= ph_account_states_confirmed_us(states) / 1000000) {
-        result = ph_fail(err, PH_EUNAVAILABLE,
-                         "a new or renamed mailbox cannot be shared until every datacenter responds");
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_catalog_get(mailboxes->db, ph_catalog_owner_of(mailboxes, row->user, false, &arena), &row->id,
+                          &arena, &entry, err));
+    if (entry.listed_s + 1 >= ph_account_states_confirmed_us(states) / 1000000) {
+        return ph_fail(err, PH_EUNAVAILABLE,
+                       "a new or renamed mailbox cannot be shared until every datacenter responds");
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* The entry precedes the mailbox's other rows, so none of them is ever without an owner. */

@@ -11,6 +11,7 @@
 
 #include <xxhash.h>
 
+#include "base/local.h"
 #include "db/optional.h"
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
@@ -89,13 +90,10 @@ int ph_catalog_create(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row
     enum origin origin;
     int64_t created_us = 0;
     ph_mailbox_row_new(mailboxes, row->user, row->name, row);
-    int result = choose_id(mailboxes, row, &origin, err);
-    if (result == PH_OK && (is_agreed || is_unconditional) && origin != RANDOM) {
-        result = ph_store_user_created(mailboxes->db, row->user, &created_us, err);
-        result = result == PH_ENOTFOUND ? PH_OK : result;
-    }
-    if (result != PH_OK) {
-        return result;
+    PH_TRY(choose_id(mailboxes, row, &origin, err));
+    if ((is_agreed || is_unconditional) && origin != RANDOM) {
+        const int result = ph_store_user_created(mailboxes->db, row->user, &created_us, err);
+        PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
     }
     if (how.uid_validity != 0) {
         row->uid_validity = how.uid_validity;

@@ -7,6 +7,7 @@
 
 #include "account/account_state.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "mailbox/tree/mailbox_delete-private.h"
 #include "store/cluster/walk.h"
 
@@ -46,10 +47,8 @@ static int recover(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, str
 
 int ph_catalog_recover(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const int result = recover(mailboxes, id, &arena, err);
-    ph_arena_fini(&arena);
     return result == 1 ? PH_OK : result;
 }
 

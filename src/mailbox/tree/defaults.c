@@ -9,6 +9,7 @@
 
 #include "account/records.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/mailbox-private.h"
@@ -268,10 +269,7 @@ static int create(struct account *account, struct ph_bytes name, struct ph_uuid 
 {
     struct ph_mailbox_row row = {.user = account->user, .name = name};
     const struct ph_mailbox_creation how = {.if_exists = PH_ECONFLICT, .is_unconditional = true};
-    const int result = ph_catalog_create(account->mailboxes, &row, how, &account->plan, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_catalog_create(account->mailboxes, &row, how, &account->plan, err));
     ph_news_named(account->mailboxes, &account->plan, account->user,
                   &(struct ph_feed_name){PH_FEED_CREATED, name, {0}});
     ph_array_push(&account->created, row.id);
@@ -326,11 +324,11 @@ static int share_created(struct account *account, struct ph_error *err)
 {
     struct ph_mailbox_row inbox;
     bool exists;
-    int result = ph_mailbox_find(account->mailboxes, account->user, PH_BYTES("INBOX"), &inbox, &exists, err);
-    for (size_t i = 0; result == PH_OK && i < account->created.count; i++) {
-        result = ph_acl_inherit(account->mailboxes, &inbox.id, &account->created.items[i], err);
+    PH_TRY(ph_mailbox_find(account->mailboxes, account->user, PH_BYTES("INBOX"), &inbox, &exists, err));
+    for (size_t i = 0; i < account->created.count; i++) {
+        PH_TRY(ph_acl_inherit(account->mailboxes, &inbox.id, &account->created.items[i], err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int apply_missing(struct account *account, struct ph_error *err)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/tree/inbox_prefetch.h"
 
+#include "base/local.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/tree/path_cache.h"
 
@@ -34,9 +35,8 @@ void ph_inboxes_prefetch(struct ph_mailboxes *mailboxes, const struct ph_bytes *
     if (count < USERS_MIN || !mailboxes->caps.has_remote_reads) {
         return;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_error ignored = {0};
-    ph_arena_init(&arena, 0);
     struct prefetch prefetch = {mailboxes, ph_arena_alloc(&arena, count * sizeof *prefetch.lookups)};
     struct ph_db_read *reads = ph_arena_alloc(&arena, count * sizeof *reads);
     size_t missing = 0;
@@ -50,5 +50,4 @@ void ph_inboxes_prefetch(struct ph_mailboxes *mailboxes, const struct ph_bytes *
     if (missing > 0) {
         (void)!ph_db_query_each(mailboxes->db, reads, missing, NULL, cache_path, &prefetch, &ignored);
     }
-    ph_arena_fini(&arena);
 }

@@ -2,6 +2,7 @@
 #include "mailbox/tree/retired_ids.h"
 
 #include "account/records.h"
+#include "base/local.h"
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/uid_validity.h"
@@ -57,18 +58,16 @@ int ph_retired_ids_follow(struct ph_mailboxes *mailboxes, struct ph_mailbox_row 
     if (ph_hidden_is(row->user)) {
         return 0;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes value;
     struct ph_uuid successor;
     char key[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&row->id, key);
-    ph_arena_init(&arena, 0);
-    int result = ph_record_get(mailboxes->db, PH_RECORD_RETIRED_IDS, row->user, ph_bytes_str(key), &arena,
-                               &value, err);
-    if (result == PH_OK && ph_uuid_parse(value, &successor) == PH_OK) {
+    PH_TRY(ph_record_get(mailboxes->db, PH_RECORD_RETIRED_IDS, row->user, ph_bytes_str(key), &arena, &value,
+                         err));
+    if (ph_uuid_parse(value, &successor) == PH_OK) {
         row->id = successor;
-        result = 1;
+        return 1;
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/tree/spelling.h"
 
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
@@ -46,24 +47,19 @@ static int compare_levels(const struct ph_mailbox_row *row, void *ctx)
 int ph_mailbox_name_resolve(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
                             struct ph_arena *arena, struct ph_bytes *out_name, struct ph_error *err)
 {
-    int result = ph_mailbox_name_canonical(name, arena, out_name, err);
-    if (result != PH_OK || !ph_unicode_has_other_form(*out_name)) {
-        return result;
+    PH_TRY(ph_mailbox_name_canonical(name, arena, out_name, err));
+    if (!ph_unicode_has_other_form(*out_name)) {
+        return PH_OK;
     }
     struct ph_mailbox_row row = {.user = user, .name = *out_name};
     if (ph_store_mailbox_get(mailboxes->db, &row, NULL) == PH_OK) {
         return PH_OK;
     }
-    struct ph_arena scratch;
-    ph_arena_init(&scratch, 0);
+    PH_LOCAL_ARENA(scratch);
     struct search search = {.name = *out_name, .arena = &scratch, .found = PH_BYTES("")};
-    result = ph_catalog_list(mailboxes, user, compare_levels, &search, err);
-    if (result == PH_OK) {
-        const struct ph_bytes rest = ph_unicode_nfc(ph_bytes_from(search.name, search.covered), &scratch);
-        const char *whole = ph_arena_printf(&scratch, "%s%s", ph_arena_strdup(&scratch, search.found),
-                                            ph_arena_strdup(&scratch, rest));
-        result = ph_mailbox_name_canonical(ph_bytes_str(whole), arena, out_name, err);
-    }
-    ph_arena_fini(&scratch);
-    return result;
+    PH_TRY(ph_catalog_list(mailboxes, user, compare_levels, &search, err));
+    const struct ph_bytes rest = ph_unicode_nfc(ph_bytes_from(search.name, search.covered), &scratch);
+    const char *whole = ph_arena_printf(&scratch, "%s%s", ph_arena_strdup(&scratch, search.found),
+                                        ph_arena_strdup(&scratch, rest));
+    return ph_mailbox_name_canonical(ph_bytes_str(whole), arena, out_name, err);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/user/james_usage.h"
 
+#include "base/local.h"
 #include "mailbox/hidden.h"
 #include "mailbox/user/quotas.h"
 
@@ -75,14 +76,13 @@ int ph_james_usage_remove_from(struct ph_mailboxes *mailboxes, const struct ph_u
 static int read_counters(struct ph_db *db, struct ph_bytes user,
                          struct ph_james_usage out_counters[PH_JAMES_USAGE_TABLES], struct ph_error *err)
 {
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < PH_JAMES_USAGE_TABLES; i++) {
+    for (size_t i = 0; i < PH_JAMES_USAGE_TABLES; i++) {
         out_counters[i] = (struct ph_james_usage){0};
         if (ph_db_has_james_tables(db, tables[i])) {
-            result = ph_store_james_usage_get(db, tables[i], user, &out_counters[i], err);
+            PH_TRY(ph_store_james_usage_get(db, tables[i], user, &out_counters[i], err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_james_usage_compare(struct ph_mailboxes *mailboxes, struct ph_bytes user,
@@ -121,16 +121,13 @@ bool ph_james_usage_has_drift(const struct ph_james_usage_drift *drift)
 int ph_james_usage_correct(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                            const struct ph_james_usage_drift *drift, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 1024};
     struct ph_plan plan;
-    ph_arena_init(&arena, 1024);
     ph_plan_init(&plan, &arena);
     for (size_t i = 0; i < PH_JAMES_USAGE_TABLES; i++) {
         if (!is_zero(drift->missing[i])) {
             ph_store_james_usage_add(&plan, PH_STAGE_PROJECTION, tables[i], user, drift->missing[i]);
         }
     }
-    int result = plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
 }

@@ -10,6 +10,7 @@
 #include "account/account_state.h"
 #include "account/records.h"
 #include "account/unclaimed.h"
+#include "base/local.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/counts/counts.h"
@@ -39,18 +40,15 @@ struct ph_uuid ph_mailbox_derive_id(const struct ph_mailboxes *mailboxes, struct
                                     struct ph_bytes user, struct ph_bytes name)
 {
     const struct ph_bytes account = ph_hidden_account(user);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes salt = {0};
-    ph_arena_init(&arena, 0);
     if (ph_mailboxes_account_states(mailboxes) != NULL &&
         ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_ID_SALT, account, &arena,
                              &salt)) {
         user = ph_bytes_str(ph_arena_printf(&arena, "%.*s#%.*s", (int)user.len, (const char *)user.ptr,
                                             (int)salt.len, (const char *)salt.ptr));
     }
-    const struct ph_uuid id = ph_uuid_from_name(name_space, user, name);
-    ph_arena_fini(&arena);
-    return id;
+    return ph_uuid_from_name(name_space, user, name);
 }
 
 int ph_mailbox_check_owner_name(const struct ph_mailboxes *mailboxes, struct ph_bytes user,
@@ -131,16 +129,14 @@ static int stop_at_first(const struct ph_mailbox_row *row, void *ctx)
 
 int ph_user_check_no_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     int result = PH_OK;
-    ph_arena_init(&arena, 0);
     for (size_t i = 0; result == PH_OK && i < OWNER_COUNT; i++) {
         const struct ph_bytes owner = ph_hidden_user(user, owner_suffixes[i], &arena);
         result = ph_store_catch_up_names(mailboxes->db, owner, err);
         result =
             result == PH_OK ? ph_store_mailbox_list(mailboxes->db, owner, stop_at_first, NULL, err) : result;
     }
-    ph_arena_fini(&arena);
     return result == PH_ECONFLICT
                ? ph_fail(err, result,
                          "mailboxes of an earlier user %.*s remain: add that user, and remove it again",
@@ -157,9 +153,8 @@ static int compare_ids(const void *a, const void *b)
 static int list_rows(struct ph_mailboxes *mailboxes, struct ph_bytes owner, struct ph_mailbox_rows *out_list,
                      struct ph_error *err)
 {
-    const int result = ph_store_catch_up_names(mailboxes->db, owner, err);
-    return result == PH_OK ? ph_store_mailbox_list(mailboxes->db, owner, ph_mailbox_rows_add, out_list, err)
-                           : result;
+    PH_TRY(ph_store_catch_up_names(mailboxes->db, owner, err));
+    return ph_store_mailbox_list(mailboxes->db, owner, ph_mailbox_rows_add, out_list, err);
 }
 
 static bool has_name(const struct ph_mailbox_rows *list, struct ph_bytes name)
@@ -247,31 +242,27 @@ int ph_quota_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, str
     const struct ph_access access = {.is_administrator = true};
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT];
     const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
-    int result = ph_store_quota_limits_get(mailboxes->db, from, limits, err);
-    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    PH_TRY(ph_store_quota_limits_get(mailboxes->db, from, limits, err));
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (own->is_set[type]) {
-            result = ph_quota_set(mailboxes, &access, PH_QUOTA_USER, to, type, &own->max[type], err);
-            result = result == PH_OK ? ph_quota_set(mailboxes, &access, PH_QUOTA_USER, from, type, NULL, err)
-                                     : result;
+            PH_TRY(ph_quota_set(mailboxes, &access, PH_QUOTA_USER, to, type, &own->max[type], err));
+            PH_TRY(ph_quota_set(mailboxes, &access, PH_QUOTA_USER, from, type, NULL, err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* Retired ids need not move: the new name derives other ids. */
 int ph_uses_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
                       struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_records_remove(&plan, PH_RECORD_RETIRED_IDS, from);
     ph_counts_forget_user(mailboxes, from, &plan);
     ph_change_log_remove(mailboxes, from, &plan);
-    int result = ph_deleted_logs_forget_user(mailboxes, from, &plan, err);
-    result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
-    ph_arena_fini(&arena);
-    return result == PH_OK ? ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_USES, from, to, err)
-                           : result;
+    PH_TRY(ph_deleted_logs_forget_user(mailboxes, from, &plan, err));
+    PH_TRY(ph_db_apply(mailboxes->db, &plan, err));
+    return ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_USES, from, to, err);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/local.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/tree/mailbox_delete-private.h"
@@ -63,10 +64,8 @@ static int move_entry(struct moving *moving, const struct ph_uuid *mailbox)
 {
     struct ph_plan plan;
     moving->old_rights = moving->new_rights = (struct ph_bytes){0};
-    int result = ph_store_acl_list(moving->db, mailbox, take_rights, moving, moving->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_store_acl_list(moving->db, mailbox, take_rights, moving, moving->err));
+    int result = PH_OK;
     if (moving->old_rights.len > 0) {
         ph_plan_init(&plan, &moving->arena);
         ph_store_acl_put(&plan, mailbox, &(struct ph_acl_row){moving->to, moving->old_rights},
@@ -104,8 +103,8 @@ static int move_identifier(struct ph_db *db, const char *sign, struct ph_bytes f
 int ph_shares_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
                         struct ph_error *err)
 {
-    const int result = move_identifier(mailboxes->db, "", from, to, err);
-    return result == PH_OK ? move_identifier(mailboxes->db, "-", from, to, err) : result;
+    PH_TRY(move_identifier(mailboxes->db, "", from, to, err));
+    return move_identifier(mailboxes->db, "-", from, to, err);
 }
 
 /* ---- Subscriptions ---- */

@@ -13,6 +13,7 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "base/jobs.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/user/quotas.h"
 #include "net/pool.h"
@@ -57,8 +58,7 @@ static void count(struct ph_job *job);
 /* Finds the total of DOMAIN's customer. If there is none, it returns NULL, or with MAY_ADD a new one. */
 static struct ph_quota_total *find(struct ph_quotas *quotas, struct ph_bytes domain, bool may_add)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_bytes domains = ph_customer_domains(quotas->mailboxes->accounts, domain, &arena);
     struct ph_quota_total *total =
         ph_map_find(&quotas->totals, ph_hash_bytes(domains), has_domains, &domains);
@@ -70,7 +70,6 @@ static struct ph_quota_total *find(struct ph_quotas *quotas, struct ph_bytes dom
         ph_map_add(&quotas->totals, &total->node, ph_hash_bytes(domains));
         atomic_store(&quotas->has_totals, true);
     }
-    ph_arena_fini(&arena);
     return total;
 }
 
@@ -303,21 +302,20 @@ int ph_quota_total_check(struct ph_quotas *quotas, struct ph_quota_account *acco
         return PH_OK;
     }
     struct ph_quota_total *total = total_of(quotas, account);
-    int result = prepare(total, err);
-    if (result != PH_OK || fits(total, request, &quota)) {
-        return result;
+    PH_TRY(prepare(total, err));
+    if (fits(total, request, &quota)) {
+        return PH_OK;
     }
     await_count(total);
     if (!ph_quota_account_is_true(quotas, account)) {
         ph_quota_total_suspect(account); /* the user may have deleted mail on another server */
     }
     for (size_t left = total->suspect_count;
-         result == PH_OK && left > 0 && total->suspect_count > 0 && !fits(total, request, &quota); left--) {
-        result = read_suspect(total, err);
+         left > 0 && total->suspect_count > 0 && !fits(total, request, &quota); left--) {
+        PH_TRY(read_suspect(total, err));
     }
-    return result != PH_OK || fits(total, request, &quota)
-               ? result
-               : ph_quota_refuse(strrchr(account->user, '@') + 1, &quota, err);
+    return fits(total, request, &quota) ? PH_OK
+                                        : ph_quota_refuse(strrchr(account->user, '@') + 1, &quota, err);
 }
 
 int ph_quota_get_total(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_quota *out_quota,

@@ -8,6 +8,7 @@
 
 #include "account/account_state.h"
 #include "base/cache.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "db/james_tables.h"
@@ -104,8 +105,8 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_script_list
                         struct ph_error *err)
 {
     *out_list = (struct ph_script_list){0};
-    int result = catalog->mailboxes->scripts->layout->read(catalog, err);
-    if (result == PH_OK && catalog->scripts.count > 0) {
+    PH_TRY(catalog->mailboxes->scripts->layout->read(catalog, err));
+    if (catalog->scripts.count > 0) {
         out_list->count = catalog->scripts.count;
         out_list->items =
             ph_arena_copy(catalog->arena, catalog->scripts.items, out_list->count * sizeof *out_list->items);
@@ -115,7 +116,7 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_script_list
         }
         out_list->state = state_of(out_list);
     }
-    return result;
+    return PH_OK;
 }
 
 static int read_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
@@ -131,8 +132,8 @@ int ph_scripts_list(struct ph_mailboxes *mailboxes, const struct ph_access *acce
                     struct ph_arena *arena, struct ph_script_list *out_list, struct ph_error *err)
 {
     *out_list = (struct ph_script_list){0};
-    int result = ph_rights_check_owner(access, user, err);
-    return result == PH_OK ? read_list(mailboxes, user, arena, out_list, err) : result;
+    PH_TRY(ph_rights_check_owner(access, user, err));
+    return read_list(mailboxes, user, arena, out_list, err);
 }
 
 static int fail_not_found(struct ph_bytes name, struct ph_error *err)
@@ -158,8 +159,8 @@ int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *acces
                    struct ph_error *err)
 {
     struct ph_script_catalog catalog = {.mailboxes = mailboxes, .user = user, .arena = arena};
-    int result = ph_rights_check_owner(access, user, err);
-    return result == PH_OK ? read_content(&catalog, name, out_content, err) : result;
+    PH_TRY(ph_rights_check_owner(access, user, err));
+    return read_content(&catalog, name, out_content, err);
 }
 
 int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_bytes user,
@@ -175,10 +176,9 @@ int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_bytes user,
         ph_script_cache_get(scripts->cache, user, now_us, out_active, &generation)) {
         return PH_OK;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_script_list list;
-    ph_arena_init(&arena, 0);
-    int result = read_list(mailboxes, user, &arena, &list, err);
+    const int result = read_list(mailboxes, user, &arena, &list, err);
     const struct ph_script_info *active = ph_script_list_active(&list);
     /* James accepts names that RFC 5804 forbids. Such a script cannot be read, so it counts as inactive. */
     if (active != NULL && ph_script_name_check(active->name, NULL) == PH_OK) {
@@ -190,7 +190,6 @@ int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     if (result == PH_OK && (mailboxes->caps.sees_all_changes || list.count == 0)) {
         ph_script_cache_put(scripts->cache, user, now_us, out_active, generation);
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -216,8 +215,8 @@ static int begin_change(struct change *change, struct ph_mailboxes *mailboxes, c
     ph_arena_init(&change->arena, 0);
     ph_plan_init(&change->catalog.plan, &change->arena);
     pthread_mutex_lock(change->lock);
-    int result = access != NULL ? ph_rights_check_owner(access, user, err) : PH_OK;
-    return result == PH_OK ? read_catalog(&change->catalog, &change->list, err) : result;
+    PH_TRY(access != NULL ? ph_rights_check_owner(access, user, err) : PH_OK);
+    return read_catalog(&change->catalog, &change->list, err);
 }
 
 /* Applies the plan if RESULT is PH_OK, and releases CHANGE. */
@@ -249,22 +248,19 @@ static int check_quota(struct change *change, const struct ph_script_info *old, 
     for (size_t i = 0; i < change->list.count; i++) {
         total_bytes += &change->list.items[i] == old ? 0 : change->list.items[i].size_bytes;
     }
-    int result = change->layout->quota(&change->catalog, &quota_bytes, err);
-    if (result == PH_OK && total_bytes > quota_bytes) {
+    PH_TRY(change->layout->quota(&change->catalog, &quota_bytes, err));
+    if (total_bytes > quota_bytes) {
         return ph_fail(err, PH_ELIMIT, "the scripts would exceed the Sieve quota of %llu bytes",
                        (unsigned long long)quota_bytes);
     }
-    return result;
+    return PH_OK;
 }
 
 static int check_space(struct change *change, struct ph_bytes name, uint64_t size_bytes, struct ph_error *err)
 {
     const struct ph_script_limits *limits = ph_scripts_limits(change->catalog.mailboxes);
     const struct ph_script_info *old = ph_script_list_find(&change->list, name);
-    int result = ph_script_name_check(name, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_script_name_check(name, err));
     if (size_bytes > limits->max_bytes) {
         return ph_fail(err, PH_ELIMIT, "the script is larger than %zu bytes", limits->max_bytes);
     }
@@ -286,18 +282,16 @@ int ph_scripts_check_space(struct ph_mailboxes *mailboxes, const struct ph_acces
 static int read_info(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
                      struct ph_script_info *out_info, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_script_list list;
-    ph_arena_init(&arena, 0);
-    int result = read_list(mailboxes, user, &arena, &list, err);
+    const int result = read_list(mailboxes, user, &arena, &list, err);
     const struct ph_script_info *script = ph_script_list_find(&list, name);
     if (script != NULL) {
         *out_info = *script;
         out_info->name = name;
     } else if (result == PH_OK) {
-        result = fail_not_found(name, err); /* deleted concurrently */
+        return fail_not_found(name, err); /* deleted concurrently */
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -353,18 +347,16 @@ static int plan_rename(struct change *change, struct ph_bytes name, struct ph_by
     if (ph_script_list_find(&change->list, new_name) != NULL) {
         return ph_fail(err, PH_ECONFLICT, "a script with the new name already exists");
     }
-    int result = ph_script_name_check(new_name, err);
-    result = result == PH_OK ? read_content(&change->catalog, name, &content, err) : result;
-    if (result == PH_OK) {
-        struct ph_script_info renamed = *script;
-        renamed.name = new_name;
-        change->layout->put(&change->catalog, &renamed, content, 0);
-        if (script->is_active || ph_bytes_eq(change->catalog.active, new_name)) {
-            change->layout->activate(&change->catalog, NULL, script->is_active ? &renamed : NULL);
-        }
-        change->layout->remove(&change->catalog, script);
+    PH_TRY(ph_script_name_check(new_name, err));
+    PH_TRY(read_content(&change->catalog, name, &content, err));
+    struct ph_script_info renamed = *script;
+    renamed.name = new_name;
+    change->layout->put(&change->catalog, &renamed, content, 0);
+    if (script->is_active || ph_bytes_eq(change->catalog.active, new_name)) {
+        change->layout->activate(&change->catalog, NULL, script->is_active ? &renamed : NULL);
     }
-    return result;
+    change->layout->remove(&change->catalog, script);
+    return PH_OK;
 }
 
 int ph_scripts_rename(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,

@@ -7,6 +7,7 @@
  * and the others are derived from the name.
  */
 #include "account/records.h"
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/scripts-private.h"
@@ -105,12 +106,12 @@ static void derive_ids(struct ph_script_catalog *catalog)
 
 static int read_catalog(struct ph_script_catalog *catalog, struct ph_error *err)
 {
-    int result = read_scripts(catalog, err);
-    if (result != PH_OK || catalog->scripts.count == 0) {
-        return result;
+    PH_TRY(read_scripts(catalog, err));
+    if (catalog->scripts.count == 0) {
+        return PH_OK;
     }
     const struct ph_value user = ph_text(catalog->user);
-    result = read_text(catalog, PH_STMT_SCRIPT_JAMES_ACTIVE_GET, &user, 1, &catalog->active, err);
+    int result = read_text(catalog, PH_STMT_SCRIPT_JAMES_ACTIVE_GET, &user, 1, &catalog->active, err);
     if (result == PH_OK || result == PH_ENOTFOUND) {
         result = ph_records_list(catalog->mailboxes->db, PH_RECORD_SCRIPT_IDS, catalog->user, PH_BYTES(""),
                                  take_id, catalog, err);
@@ -148,10 +149,8 @@ static int quota(struct ph_script_catalog *catalog, uint64_t *out_bytes, struct 
 {
     struct ph_db *db = catalog->mailboxes->db;
     *out_bytes = UINT64_MAX;
-    int result =
-        read_quota(db, PH_STMT_SCRIPT_JAMES_DEFAULT_QUOTA_GET, PH_BYTES("cluster_quota"), out_bytes, err);
-    return result == PH_OK ? read_quota(db, PH_STMT_SCRIPT_JAMES_QUOTA_GET, catalog->user, out_bytes, err)
-                           : result;
+    PH_TRY(read_quota(db, PH_STMT_SCRIPT_JAMES_DEFAULT_QUOTA_GET, PH_BYTES("cluster_quota"), out_bytes, err));
+    return read_quota(db, PH_STMT_SCRIPT_JAMES_QUOTA_GET, catalog->user, out_bytes, err);
 }
 
 /* ---- Writing: a script is written before it is activated, and removed afterwards ---- */
