@@ -8,6 +8,7 @@
 #include "account/address.h"
 #include "account/domain_tenure.h"
 #include "base/hash.h"
+#include "base/local.h"
 #include "delivery/delivery-private.h"
 
 /* The servers of a cluster may share `hostname`, and one machine may run several of them. */
@@ -40,12 +41,10 @@ static struct ph_bytes domain_of(struct ph_bytes name)
 static void count(const struct ph_deliveries *deliveries, struct ph_bytes domain, enum ph_statistic statistic,
                   unsigned number)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     ph_statistics_count(deliveries->statistics,
                         ph_domain_tenure_key(deliveries->options.accounts, domain, &arena), statistic,
                         number);
-    ph_arena_fini(&arena);
 }
 
 static bool is_received(const struct ph_delivery *delivery, const struct ph_delivery_recipient *recipient)
@@ -92,15 +91,13 @@ void ph_counting_refused(struct ph_delivery *delivery, struct ph_bytes local)
     if (delivery->is_dry_run || delivery->is_resumed || ph_delivery_has(delivery, PH_ORIGIN_AUTOMATIC)) {
         return;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_error invalid = {0};
     struct ph_bytes domain = domain_of(local.len > 0 ? local : delivery->origin.account);
-    ph_arena_init(&arena, 0);
     if (domain.len > 0 && ph_domain_canonical(domain, &arena, &domain, &invalid) != PH_OK) {
         domain = PH_BYTES("");
     }
     count(delivery->shared, domain, PH_STAT_REFUSED, 1);
-    ph_arena_fini(&arena);
 }
 
 /* Mail from before a domain was removed is not its next customer's. */

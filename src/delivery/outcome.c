@@ -2,9 +2,8 @@
 /* Outcomes wait until the message ends, because only then are its id and its Message-ID known. */
 #include "delivery/outcome.h"
 
-#include <stdlib.h>
-
 #include "account/domain_settings.h"
+#include "base/local.h"
 #include "delivery/counting.h"
 #include "delivery/intake/intake.h"
 #include "mailbox/history.h"
@@ -42,11 +41,10 @@ static void write_outcome(struct ph_delivery *delivery, const struct ph_outcome 
         .owner = has_other_owner ? outcome->owner : PH_BYTES(""),
         .ids = {outcome->id != NULL ? outcome->id : &delivery->id, 0, has_id ? 1 : 0},
     };
-    char *to =
+    PH_LOCAL_HEAP char *to =
         outcome->to.len == 0 || ph_bytes_eq(outcome->to, outcome->user) ? NULL : ph_bytes_dup(outcome->to);
     by.to = to;
     ph_history_tell(delivery->shared->options.mailboxes, &access, &event, NULL);
-    free(to);
 }
 
 void ph_outcome_add(struct ph_delivery *delivery, struct ph_outcome outcome)

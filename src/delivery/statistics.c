@@ -18,6 +18,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/periodic.h"
@@ -148,10 +149,7 @@ static int open_counts(struct ph_statistics *statistics, const struct scale *sca
     const int64_t period = hour / scale->hours;
     const char *name = row_name(arena, statistics->server, scale, period);
     json_t *row = NULL;
-    const int result = read_row(statistics, name, &row, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(read_row(statistics, name, &row, err));
     const bool is_replaced =
         period_of(row) > period && period_of(row) <= current_hour(statistics) / scale->hours;
     if (period_of(row) != period && !is_replaced) {
@@ -177,12 +175,10 @@ static int add_to_rows(struct ph_statistics *statistics, const struct counter *c
 {
     json_t *counts[2] = {NULL, NULL};
     const char *at = strchr(counter->domain, '@');
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = open_counts(statistics, &HOURS, counter->key.hour, &arena, &counts[0], err);
-    result =
-        result == PH_OK ? open_counts(statistics, &DAYS, counter->key.hour, &arena, &counts[1], err) : result;
-    for (size_t i = 0; result == PH_OK && i < 2; i++) {
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(open_counts(statistics, &HOURS, counter->key.hour, &arena, &counts[0], err));
+    PH_TRY(open_counts(statistics, &DAYS, counter->key.hour, &arena, &counts[1], err));
+    for (size_t i = 0; i < 2; i++) {
         add_counts(counts[i], "", counter);
         if (counter->domain[0] != '\0') {
             add_counts(counts[i], counter->domain, counter);
@@ -191,8 +187,7 @@ static int add_to_rows(struct ph_statistics *statistics, const struct counter *c
             add_counts(counts[i], at + 1, counter);
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* Moves the counters into the unwritten rows. Those that it cannot move are kept. */
@@ -243,9 +238,9 @@ static void remove_rows(struct ph_plan *plan, const char *server, const struct s
 static int update_servers(struct ph_statistics *statistics, struct ph_plan *plan, struct ph_error *err)
 {
     const int64_t today = current_hour(statistics) / DAY_HOURS;
-    json_t *servers = NULL;
-    const int result = read_row(statistics, SERVERS_ROW, &servers, err);
-    if (result == PH_OK && json_integer_value(json_object_get(servers, statistics->server)) != today) {
+    json_auto_t *servers = NULL;
+    PH_TRY(read_row(statistics, SERVERS_ROW, &servers, err));
+    if (json_integer_value(json_object_get(servers, statistics->server)) != today) {
         json_object_set_new(servers, statistics->server, json_integer(today));
         const int64_t oldest =
             ph_trusted_ms(statistics->db, statistics->clock) / HOUR_MS / DAY_HOURS - DAYS.periods;
@@ -259,27 +254,22 @@ static int update_servers(struct ph_statistics *statistics, struct ph_plan *plan
         }
         put_row(statistics, plan, SERVERS_ROW, servers);
     }
-    json_decref(servers);
-    return result;
+    return PH_OK;
 }
 
 static int write_rows(struct ph_statistics *statistics, struct ph_error *err)
 {
     json_t *rows = statistics->unwritten;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     for (void *at = json_object_iter(rows); at != NULL; at = json_object_iter_next(rows, at)) {
         put_row(statistics, &plan, json_object_iter_key(at), json_object_iter_value(at));
     }
-    int result = update_servers(statistics, &plan, err);
-    result = result == PH_OK ? ph_db_apply(statistics->db, &plan, err) : result;
-    if (result == PH_OK) {
-        json_object_clear(rows);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(update_servers(statistics, &plan, err));
+    PH_TRY(ph_db_apply(statistics->db, &plan, err));
+    json_object_clear(rows);
+    return PH_OK;
 }
 
 int ph_statistics_write(struct ph_statistics *statistics, struct ph_error *err)
@@ -332,7 +322,7 @@ static int add_periods(struct reading *reading, const struct scale *scale,
         if (hour >= reading->end_hour) {
             break;
         }
-        json_t *row = NULL;
+        json_auto_t *row = NULL;
         result = read_row(reading->statistics, row_name(&reading->arena, reading->server, scale, period),
                           &row, err);
         if (period_of(row) == period && reading->domains.len == 0) {
@@ -341,7 +331,6 @@ static int add_periods(struct reading *reading, const struct scale *scale,
         for (struct ph_bytes rest = reading->domains; period_of(row) == period && rest.len > 0;) {
             add_domain(&periods[i], row, ph_bytes_next_word(&rest));
         }
-        json_decref(row);
     }
     return result;
 }

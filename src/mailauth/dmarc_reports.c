@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/future.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "mailauth/record.h"
@@ -55,9 +56,9 @@ void ph_dmarc_reports_count(struct ph_dmarc_reports *reports, const struct ph_dm
         dmarc->record->rua_count == 0 || observation->client.family != PH_ADDRESS_IP) {
         return;
     }
-    struct ph_buf policy = PH_BUF(TEXT_MAX);
-    struct ph_buf uris = PH_BUF(TEXT_MAX);
-    struct ph_buf row = PH_BUF(TEXT_MAX);
+    PH_LOCAL_BUF(policy, TEXT_MAX);
+    PH_LOCAL_BUF(uris, TEXT_MAX);
+    PH_LOCAL_BUF(row, TEXT_MAX);
     ph_report_xml_policy(dmarc, &policy);
     ph_report_xml_row(observation, &row);
     for (unsigned i = 0; i < dmarc->record->rua_count; i++) {
@@ -77,9 +78,6 @@ void ph_dmarc_reports_count(struct ph_dmarc_reports *reports, const struct ph_dm
     if (!policy.has_overflowed && !row.has_overflowed) {
         ph_report_counts_add(&reports->counts, &entry);
     }
-    ph_buf_fini(&row);
-    ph_buf_fini(&uris);
-    ph_buf_fini(&policy);
 }
 
 /* ---- Sending ---- */

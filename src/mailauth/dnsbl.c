@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "dns/rdata.h"
 #include "mailauth/names.h"
@@ -95,11 +96,9 @@ static const char *parse_list(struct ph_bytes list, struct ph_arena *arena, stru
 
 int ph_dnsbl_validate(const char *list, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct filter filter = {0};
     const bool is_valid = parse_list(ph_bytes_str(list), &arena, &filter) != NULL;
-    ph_arena_fini(&arena);
     return is_valid ? PH_OK
                     : ph_fail(err, PH_EINVALID,
                               "\"%.80s\" is not a DNS blocklist; expected a zone with an optional filter, "
@@ -264,11 +263,10 @@ static void start_query(struct query *query, const struct ph_address *client, co
     if (client->family != PH_ADDRESS_IP) {
         return;
     }
-    struct ph_buf name = PH_BUF(PH_DOMAIN_LEN_MAX + 1);
+    PH_LOCAL_BUF(name, PH_DOMAIN_LEN_MAX + 1);
     ph_domain_put_reversed_ip(client, &name);
     ph_buf_str(&name, zone);
     query->name = ph_arena_strdup(&query->arena, ph_buf_view(&name));
-    ph_buf_fini(&name);
     atomic_fetch_add(&query->check->references, 1);
     find_test_entry(query);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailauth/keys.h"
 
+#include "base/local.h"
 #include "mailauth/record.h"
 #include "store/account/dkim_key.h"
 
@@ -80,8 +81,8 @@ int ph_dkim_keys_read(struct ph_db *db, struct ph_bytes domain, struct ph_dkim_k
     *out_keys = (struct ph_dkim_keys){0};
     ph_arena_init(&out_keys->arena, 0);
     out_keys->domain = ph_arena_bytes(&out_keys->arena, domain);
-    int result = ph_dkim_ascii_domain(domain, &out_keys->arena, &out_keys->ascii_domain, err);
-    return result == PH_OK ? ph_store_dkim_keys(db, domain, take_row, out_keys, err) : result;
+    PH_TRY(ph_dkim_ascii_domain(domain, &out_keys->arena, &out_keys->ascii_domain, err));
+    return ph_store_dkim_keys(db, domain, take_row, out_keys, err);
 }
 
 bool ph_dkim_keys_can_sign(const struct ph_dkim_keys *keys)
@@ -217,13 +218,10 @@ int ph_dkim_keys_add(struct ph_db *db, struct ph_dkim_keys *keys, struct ph_byte
         .created_ms = now_ms,
         .private_key = PH_BUF(PH_DKIM_KEY_BYTES_MAX),
     };
-    int result = check_new_selector(keys, fresh.selector, selector.len, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(check_new_selector(keys, fresh.selector, selector.len, err));
     struct ph_dkim_entry *entry = append_entry(keys, &fresh);
-    struct ph_buf public_key = PH_BUF(PH_DKIM_KEY_BYTES_MAX);
-    result = ph_dkim_key_export(key, &entry->private_key, &public_key, err);
+    PH_LOCAL_BUF(public_key, PH_DKIM_KEY_BYTES_MAX);
+    int result = ph_dkim_key_export(key, &entry->private_key, &public_key, err);
     if (result == PH_OK) {
         struct ph_plan plan;
         entry->public_key = ph_arena_bytes(&keys->arena, ph_buf_view(&public_key));
@@ -231,7 +229,6 @@ int ph_dkim_keys_add(struct ph_db *db, struct ph_dkim_keys *keys, struct ph_byte
         put_entry(&plan, keys, entry);
         result = ph_db_apply(db, &plan, err);
     }
-    ph_buf_fini(&public_key);
     *out_entry = entry;
     return result;
 }

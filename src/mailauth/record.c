@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailauth/record.h"
+#include "base/local.h"
 #include "base/text/idna.h"
 
 int ph_dkim_ascii_domain(struct ph_bytes domain, struct ph_arena *arena, const char **out_ascii,
@@ -52,31 +53,27 @@ bool ph_dkim_tag(struct ph_bytes tags, struct ph_bytes name, struct ph_buf *out)
 static bool is_same_tag(struct ph_bytes one, struct ph_bytes other, struct ph_bytes name,
                         const char *fallback)
 {
-    struct ph_buf first = PH_BUF(PH_DKIM_RECORD_MAX);
-    struct ph_buf second = PH_BUF(PH_DKIM_RECORD_MAX);
+    PH_LOCAL_BUF(first, PH_DKIM_RECORD_MAX);
+    PH_LOCAL_BUF(second, PH_DKIM_RECORD_MAX);
     if (!ph_dkim_tag(one, name, &first)) {
         ph_buf_str(&first, fallback);
     }
     if (!ph_dkim_tag(other, name, &second)) {
         ph_buf_str(&second, fallback);
     }
-    const bool is_same = !first.has_overflowed && ph_bytes_eq(ph_buf_view(&first), ph_buf_view(&second));
-    ph_buf_fini(&first);
-    ph_buf_fini(&second);
-    return is_same;
+    return !first.has_overflowed && ph_bytes_eq(ph_buf_view(&first), ph_buf_view(&second));
 }
 
 /* Reports whether the colon-separated list in the tag NAME is absent or has one of WORDS. */
 static bool allows(struct ph_bytes record, struct ph_bytes name, struct ph_bytes words)
 {
-    struct ph_buf list = PH_BUF(PH_DKIM_RECORD_MAX);
+    PH_LOCAL_BUF(list, PH_DKIM_RECORD_MAX);
     bool is_allowed = !ph_dkim_tag(record, name, &list);
     for (struct ph_bytes rest = ph_buf_view(&list); rest.len > 0 && !is_allowed;) {
         const size_t end = ph_bytes_find(rest, ':');
         is_allowed = ph_bytes_has_word(words, ph_bytes_first(rest, end));
         rest = ph_bytes_from(rest, end + 1);
     }
-    ph_buf_fini(&list);
     return is_allowed;
 }
 

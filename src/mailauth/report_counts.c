@@ -241,9 +241,8 @@ static bool write_reports(struct ph_report_counts *counts, FILE *file)
     bool is_written = true;
     for (const struct ph_report *report = ph_report_counts_first(counts); is_written && report != NULL;
          report = report->next) {
-        json_t *object = report_json(counts, report);
+        json_auto_t *object = report_json(counts, report);
         is_written = json_dumpf(object, file, JSON_COMPACT) == 0 && fputc('\n', file) != EOF;
-        json_decref(object);
     }
     return is_written && fflush(file) == 0 && fdatasync(fileno(file)) == 0;
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/local.h"
 #include "base/wait.h"
 #include "dns/rdata.h"
 #include "mailauth/record.h"
@@ -77,11 +78,9 @@ bool ph_report_address_parse(struct ph_bytes uri, struct ph_arena *arena,
 {
     const struct ph_bytes scheme = PH_BYTES("mailto:");
     const struct ph_bytes path = ph_bytes_from(ph_bytes_first(uri, ph_bytes_find(uri, '?')), scheme.len);
-    struct ph_buf text = PH_BUF(ADDRESS_MAX);
-    const bool is_valid = ph_bytes_istarts(uri, scheme) && percent_decode(path, &text) &&
-                          split_address(ph_buf_view(&text), arena, out_address);
-    ph_buf_fini(&text);
-    return is_valid;
+    PH_LOCAL_BUF(text, ADDRESS_MAX);
+    return ph_bytes_istarts(uri, scheme) && percent_decode(path, &text) &&
+           split_address(ph_buf_view(&text), arena, out_address);
 }
 
 /* ---- Verification ---- */
@@ -140,7 +139,7 @@ static int check_consent(struct ph_resolver *resolver, const char *policy_domain
     if (ph_dns_is_failure(&answer)) {
         return ph_fail(err, PH_EUNAVAILABLE, "cannot look up %.120s: %.100s", name, answer.reason);
     }
-    struct ph_buf text = PH_BUF(RECORD_MAX);
+    PH_LOCAL_BUF(text, RECORD_MAX);
     struct ph_dmarc_record record = {0};
     bool has_agreed = false;
     bool redirects = false;
@@ -151,7 +150,6 @@ static int check_consent(struct ph_resolver *resolver, const char *policy_domain
             redirects = record.rua_count > 0;
         }
     }
-    ph_buf_fini(&text);
     if (!has_agreed) {
         return ph_fail(err, PH_EDENIED, "the external destination has no DMARC record at %.180s", name);
     }
@@ -172,12 +170,10 @@ int ph_report_recipients_find(struct ph_resolver *resolver, const char *policy_d
     }
     struct organization owner;
     struct organization consumer;
-    int result = find_organization(resolver, policy_domain, &owner, err);
-    if (result == PH_OK) {
-        result = find_organization(resolver, target.host, &consumer, err);
-    }
-    if (result != PH_OK || strcmp(owner.name, consumer.name) == 0) {
-        return result;
+    PH_TRY(find_organization(resolver, policy_domain, &owner, err));
+    PH_TRY(find_organization(resolver, target.host, &consumer, err));
+    if (strcmp(owner.name, consumer.name) == 0) {
+        return PH_OK;
     }
     return check_consent(resolver, policy_domain, target.host, arena, out_recipients, err);
 }

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <openssl/evp.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailauth/canonical.h"
 
@@ -134,7 +135,7 @@ static void hash_fields(struct ph_dkim_message *message)
             }
         }
     }
-    struct ph_buf canonical = PH_BUF(message->header.len + 2);
+    PH_LOCAL_BUF(canonical, message->header.len + 2);
     for (size_t i = 0; i < NAME_COUNT; i++) {
         while (message->listed[i] < counts[i] && message->listed[i] < INSTANCES_MAX) {
             struct ph_bytes whole = last[i][(counts[i] - ++message->listed[i]) % INSTANCES_MAX];
@@ -145,7 +146,6 @@ static void hash_fields(struct ph_dkim_message *message)
     /* Listing From once more than it occurs breaks the signature if another From is added (section 8.15). */
     message->listed[FROM] += counts[FROM] <= INSTANCES_MAX ? 1 : 0;
     hash(message, ph_buf_view(&canonical));
-    ph_buf_fini(&canonical);
 }
 
 int ph_dkim_message_end(struct ph_dkim_message *message, struct ph_error *err)
@@ -208,7 +208,7 @@ static void put_tags(struct field *field, const struct ph_dkim_message *message,
 {
     char seconds[24];
     snprintf(seconds, sizeof seconds, "%" PRIu64, unix_seconds);
-    struct ph_buf body_digest = PH_BUF(64);
+    PH_LOCAL_BUF(body_digest, 64);
     ph_dkim_base64(ph_bytes_of(message->body_digest, PH_DKIM_DIGEST_BYTES), &body_digest);
     ph_buf_printf(&field->text, "DKIM-Signature: v=1; a=%s-sha256; c=relaxed/relaxed;",
                   ph_dkim_algorithm_name(ph_dkim_key_algorithm(identity->key)));
@@ -219,7 +219,6 @@ static void put_tags(struct field *field, const struct ph_dkim_message *message,
     put(field, " ", "bh=", ph_buf_cstr(&body_digest), ";");
     fold(field);
     ph_buf_str(&field->text, "b=");
-    ph_buf_fini(&body_digest);
 }
 
 /* Completes the hash of the signed fields with TAGS, the new field so far, without a final CRLF. */

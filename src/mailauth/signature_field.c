@@ -5,6 +5,7 @@
  */
 #include "mailauth/signature_field.h"
 
+#include "base/local.h"
 #include "mailauth/record.h"
 #include "mailauth/tags.h"
 #include "mime/transfer.h"
@@ -157,10 +158,9 @@ static bool parse_numbers(const struct ph_dkim_tags *tags, uint64_t unix_seconds
 
 static bool decode(struct ph_bytes text, size_t max, struct ph_arena *arena, struct ph_bytes *out_bytes)
 {
-    struct ph_buf bytes = PH_BUF(max);
+    PH_LOCAL_BUF(bytes, max);
     const bool is_valid = ph_dkim_base64_decode(text, &bytes) && bytes.len > 0;
     *out_bytes = is_valid ? ph_arena_bytes(arena, ph_buf_view(&bytes)) : PH_BYTES("");
-    ph_buf_fini(&bytes);
     return is_valid;
 }
 
@@ -181,8 +181,8 @@ static bool parse_hashes(const struct ph_dkim_tags *tags, struct ph_arena *arena
 /* Returns the domain of an i= tag, which is in DKIM-Quoted-Printable, or an empty text. */
 static const char *identity_domain(struct ph_bytes identity, struct ph_arena *arena)
 {
-    struct ph_buf encoded = PH_BUF(UTF8_NAME_MAX);
-    struct ph_buf decoded = PH_BUF((size_t)2 * UTF8_NAME_MAX);
+    PH_LOCAL_BUF(encoded, UTF8_NAME_MAX);
+    PH_LOCAL_BUF(decoded, (size_t)2 * UTF8_NAME_MAX);
     for (size_t i = 0; i < identity.len; i++) {
         ph_buf_append(&encoded, identity.ptr + i, ph_dkim_is_white(identity.ptr[i]) ? 0 : 1);
     }
@@ -194,10 +194,7 @@ static const char *identity_domain(struct ph_bytes identity, struct ph_arena *ar
     while (start > 0 && decoded.ptr[start - 1] != '@') {
         start--;
     }
-    const char *domain = start == 0 ? "" : ascii_domain(ph_bytes_from(ph_buf_view(&decoded), start), arena);
-    ph_buf_fini(&decoded);
-    ph_buf_fini(&encoded);
-    return domain;
+    return start == 0 ? "" : ascii_domain(ph_bytes_from(ph_buf_view(&decoded), start), arena);
 }
 
 static bool is_subdomain(const char *name, const char *parent)

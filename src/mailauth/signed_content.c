@@ -3,6 +3,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/local.h"
 #include "mailauth/tags.h"
 
 /* ---- The header ---- */
@@ -107,23 +108,19 @@ static void put_field(struct ph_bytes whole, bool is_simple, struct ph_buf *out)
 bool ph_dkim_header_hash(struct ph_dkim_header_index *index, const struct ph_dkim_signature_field *field,
                          struct ph_bytes whole, uint8_t out_digest[PH_DKIM_DIGEST_BYTES])
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX / 2); /* each field of the header is added at most once */
+    PH_LOCAL_BUF(text, SIZE_MAX / 2); /* each field of the header is added at most once */
     for (size_t i = 0; i < index->fields.count; i++) {
         index->fields.items[i].used = 0;
     }
     for (struct ph_bytes names = field->names; names.len > 0;) {
         put_field(select_field(index, ph_dkim_list_next(&names), whole), field->is_header_simple, &text);
     }
-    struct ph_buf own = PH_BUF(whole.len);
+    PH_LOCAL_BUF(own, whole.len);
     const size_t start = (size_t)(field->raw_signature.ptr - whole.ptr);
     ph_buf_bytes(&own, ph_bytes_first(whole, start));
     ph_buf_bytes(&own, ph_bytes_from(whole, start + field->raw_signature.len));
     put_field(ph_buf_view(&own), field->is_header_simple, &text);
-    const bool is_done =
-        text.len >= 2 && EVP_Digest(text.ptr, text.len - 2, out_digest, NULL, EVP_sha256(), NULL) == 1;
-    ph_buf_fini(&own);
-    ph_buf_fini(&text);
-    return is_done;
+    return text.len >= 2 && EVP_Digest(text.ptr, text.len - 2, out_digest, NULL, EVP_sha256(), NULL) == 1;
 }
 
 /* ---- The body ---- */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "milter/changes.h"
 
+#include "base/local.h"
 #include "milter/packet.h"
 
 enum { CHANGES_MAX = 10000, CHANGES_BYTES_MAX = 4 << 20 };
@@ -21,7 +22,7 @@ static bool is_field_name(struct ph_bytes name)
 static struct ph_bytes format_field(struct ph_bytes name, struct ph_bytes value, bool has_leading_space,
                                     struct ph_arena *arena)
 {
-    struct ph_buf out = PH_BUF(name.len + 2 * value.len + 8);
+    PH_LOCAL_BUF(out, name.len + 2 * value.len + 8);
     bool is_after_break = false;
     ph_buf_bytes(&out, name);
     ph_buf_str(&out, has_leading_space ? ":" : ": ");
@@ -37,9 +38,7 @@ static struct ph_bytes format_field(struct ph_bytes name, struct ph_bytes value,
         is_after_break = is_break;
     }
     ph_buf_str(&out, "\r\n");
-    const struct ph_bytes field = ph_arena_bytes(arena, ph_buf_view(&out));
-    ph_buf_fini(&out);
-    return field;
+    return ph_arena_bytes(arena, ph_buf_view(&out));
 }
 
 static bool parse_field(struct ph_milter_change *change, struct ph_bytes rest, bool has_leading_space,

@@ -5,6 +5,7 @@
  */
 #include "milter/dialog.h"
 
+#include "base/local.h"
 #include "milter/packet.h"
 #include "mime/header.h"
 
@@ -246,7 +247,7 @@ static int negotiate(struct ph_milter_dialog *dialog, char code, struct ph_bytes
 
 static int write_new_body(struct ph_milter_dialog *dialog, struct ph_bytes bytes, struct ph_error *err)
 {
-    struct ph_buf lines = PH_BUF(2 * bytes.len + 2);
+    PH_LOCAL_BUF(lines, 2 * bytes.len + 2);
     for (size_t i = 0; i < bytes.len; i++) {
         if (bytes.ptr[i] == '\n' && dialog->new_body_ending != '\r') {
             ph_buf_byte(&lines, '\r');
@@ -255,7 +256,6 @@ static int write_new_body(struct ph_milter_dialog *dialog, struct ph_bytes bytes
         dialog->new_body_ending = bytes.ptr[i];
     }
     const int result = ph_spool_write(dialog->request->new_body, ph_buf_view(&lines), err);
-    ph_buf_fini(&lines);
     return result == PH_OK ? PH_OK
                            : ph_fail(err, result == PH_ELIMIT ? PH_ELIMIT : PH_EBUSY,
                                      "cannot store the replacement body: %s", err->text);
@@ -287,10 +287,7 @@ static int take_packet(struct ph_milter_dialog *dialog, char code, struct ph_byt
         return ph_fail(err, PH_EINVALID, "unsolicited reply 0x%02x", (unsigned)(uint8_t)code);
     }
     if ((code == 'c' || code == 'a' || code == 's') && dialog->new_body_ending != '\n') {
-        const int result = write_new_body(dialog, PH_BYTES("\n"), err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(write_new_body(dialog, PH_BYTES("\n"), err));
     }
     switch (code) {
     case 'c': advance(dialog, true); return PH_OK;

@@ -2,6 +2,7 @@
 /* Requests of an administrator or a sender. All changes of one request are made before it waits, so they share their syncs. */
 #include <semaphore.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "queue/queue-private.h"
 
@@ -53,10 +54,7 @@ static int apply(struct ph_queue *queue, struct ph_queue_item *item, enum ph_que
         return PH_OK; /* repeated while the removal is being written */
     }
     struct ph_queue_message message = ph_queue_item_state(item);
-    int result = ph_queue_record_act(&message, action, ph_real_us(queue->options.clock), err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_queue_record_act(&message, action, ph_real_us(queue->options.clock), err));
     if (item->is_removed) {
         return ph_queue_fail_not_found(&message.id, err);
     }
@@ -153,7 +151,7 @@ int ph_queue_act_owned(struct ph_queue *queue, const struct ph_uuid *id, enum ph
 static void act_elsewhere(struct ph_journal *journal, const struct ph_uuid *ids, size_t count,
                           enum ph_queue_action action, int *results, struct ph_error *err)
 {
-    PH_ARRAY(struct ph_uuid) others = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_uuid) others = {0};
     for (size_t i = 0; i < count; i++) {
         if (results[i] == ELSEWHERE && journal->ops->act_each == NULL) {
             results[i] = journal->ops->act(journal, &ids[i], action, err);
@@ -162,16 +160,14 @@ static void act_elsewhere(struct ph_journal *journal, const struct ph_uuid *ids,
         }
     }
     if (others.count > 0) {
-        int *other_results = ph_zalloc(others.count * sizeof *other_results);
+        PH_LOCAL_HEAP int *other_results = ph_zalloc(others.count * sizeof *other_results);
         journal->ops->act_each(journal, others.items, others.count, action, other_results, err);
         for (size_t i = 0, next = 0; i < count; i++) {
             if (results[i] == ELSEWHERE) {
                 results[i] = other_results[next++];
             }
         }
-        free(other_results);
     }
-    ph_array_fini(&others);
 }
 
 void ph_queue_act_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the content of queued messages. Content that is missing or damaged is logged at every attempt to send it. */
+#include "base/local.h"
 #include "base/mem.h"
 #include "queue/queue-private.h"
 
@@ -52,10 +53,7 @@ static int read_piece(struct ph_queue_reader *reader, size_t max, struct ph_buf 
     if (!is_in_journal(reader)) {
         return ph_blob_read(reader->queue->options.blobs, &reader->blob, max, out, err);
     }
-    int result = fill_chunk(reader, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(fill_chunk(reader, err));
     struct ph_bytes piece =
         ph_bytes_first(ph_bytes_from(ph_buf_view(&reader->chunk), reader->chunk_used), max);
     if (piece.len > out->max - out->len) {
@@ -154,11 +152,10 @@ int ph_queue_reader_open_id(struct ph_queue *queue, const struct ph_uuid *id,
 int ph_queue_get_content(struct ph_queue *queue, const struct ph_uuid *id, size_t max, struct ph_buf *out,
                          struct ph_error *err)
 {
-    struct ph_queue_reader *reader = NULL;
-    int result = ph_queue_reader_open_id(queue, id, &reader, err);
-    while (result == PH_OK && reader->blob.offset < reader->blob.size && reader->blob.offset < max) {
-        result = read_piece(reader, max - (size_t)reader->blob.offset, out, err);
+    PH_LOCAL(ph_queue_reader_close) struct ph_queue_reader *reader = NULL;
+    PH_TRY(ph_queue_reader_open_id(queue, id, &reader, err));
+    while (reader->blob.offset < reader->blob.size && reader->blob.offset < max) {
+        PH_TRY(read_piece(reader, max - (size_t)reader->blob.offset, out, err));
     }
-    ph_queue_reader_close(&reader);
-    return result;
+    return PH_OK;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opening and closing the queue, and the ways in which a message enters or leaves this server's memory. */
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "queue/queue-private.h"
@@ -128,19 +129,17 @@ static void schedule_addition(struct ph_plan *plan, struct ph_plan_hook *hook, i
 static int encode_first(const struct ph_queue_snapshot *snapshot, struct ph_plan *plan,
                         struct ph_journal_entry *out_entry, struct ph_error *err)
 {
-    struct ph_buf record = PH_BUF(PH_QUEUE_ENVELOPE_BYTES_MAX);
-    int result = PH_OK;
+    PH_LOCAL_BUF(record, PH_QUEUE_ENVELOPE_BYTES_MAX);
     ph_queue_record_encode(snapshot, &record);
     if (record.has_overflowed) {
-        result = ph_fail(err, PH_ELIMIT, "the envelope is larger than %d bytes", PH_QUEUE_ENVELOPE_BYTES_MAX);
+        return ph_fail(err, PH_ELIMIT, "the envelope is larger than %d bytes", PH_QUEUE_ENVELOPE_BYTES_MAX);
     } else {
         *out_entry = (struct ph_journal_entry){.id = snapshot->message.id,
                                                .version = snapshot->version,
                                                .content = snapshot->content,
                                                .record = ph_arena_bytes(plan->arena, ph_buf_view(&record))};
     }
-    ph_buf_fini(&record);
-    return result;
+    return PH_OK;
 }
 
 int ph_queue_add(struct ph_queue *queue, struct ph_plan *plan, const struct ph_queue_message *message,
@@ -158,20 +157,14 @@ int ph_queue_add(struct ph_queue *queue, struct ph_plan *plan, const struct ph_q
     struct addition *addition = ph_arena_zalloc(plan->arena, sizeof *addition);
     addition->queue = queue;
     struct ph_journal *journal = queue->journal;
-    int result =
-        journal->ops->put_content != NULL
-            ? journal->ops->put_content(journal, plan, &message->id, content, err)
-            : ph_blob_put(queue->options.blobs, plan, PH_BLOB_BODY, content, 1, &snapshot.content, err);
-    if (result == PH_OK) {
-        result = encode_first(&snapshot, plan, &addition->entry, err);
-    }
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(journal->ops->put_content != NULL
+               ? journal->ops->put_content(journal, plan, &message->id, content, err)
+               : ph_blob_put(queue->options.blobs, plan, PH_BLOB_BODY, content, 1, &snapshot.content, err));
+    PH_TRY(encode_first(&snapshot, plan, &addition->entry, err));
     if (!queue->options.is_brief || ph_db_traits(queue->options.db)->is_local) {
         ph_plan_hook_add(plan, &addition->hook);
     }
-    result = journal->ops->add(journal, plan, &addition->entry, err);
+    const int result = journal->ops->add(journal, plan, &addition->entry, err);
     addition->hook.done = result == PH_OK ? schedule_addition : NULL;
     return result;
 }

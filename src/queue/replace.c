@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "queue/queue-private.h"
 
 static int take_stored(const struct ph_journal_entry *entry, const char *owner, void *ctx,
@@ -37,21 +38,14 @@ int ph_queue_replace(struct ph_queue *queue, const struct ph_queue_message *mess
     const uint64_t now_us = ph_real_us(queue->options.clock);
     struct ph_queue_snapshot next = {.message = *message};
     next.message.next_attempt_us = message->not_before_us > now_us ? message->not_before_us : now_us;
-    int result = ph_queue_get_entry(queue, &message->id, take_stored, &next, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    struct ph_buf record = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
+    PH_TRY(ph_queue_get_entry(queue, &message->id, take_stored, &next, err));
+    PH_LOCAL_BUF(record, SIZE_MAX);
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_queue_record_encode(&next, &record);
     struct ph_journal_entry entry = {message->id, next.version, next.content, ph_buf_view(&record)};
-    result = queue->journal->ops->update(queue->journal, &plan, &entry, err);
-    result = result == PH_OK ? ph_db_apply(queue->options.db, &plan, err) : result;
-    result = result == PH_OK ? reload(queue, &entry, err) : result;
-    ph_arena_fini(&arena);
-    ph_buf_fini(&record);
-    return result;
+    PH_TRY(queue->journal->ops->update(queue->journal, &plan, &entry, err));
+    PH_TRY(ph_db_apply(queue->options.db, &plan, err));
+    return reload(queue, &entry, err);
 }

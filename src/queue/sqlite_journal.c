@@ -5,6 +5,7 @@
  * The first message raises the schema version in its own transaction, so that an older program refuses a store with queued content.
  * Closing an empty queue lowers it again. The version of a finalized store is higher, and never changes.
  */
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "db/statement_ids.h"
@@ -48,9 +49,9 @@ static int visit_page(struct sqlite_journal *journal, const struct ph_uuid *afte
     static const struct ph_uuid lowest_id;
     struct ph_rows *rows = NULL;
     *out_count = 0;
-    int result = ph_db_query(journal->options->db, &rows, err, PH_STMT_QUEUE_PAGE,
-                             ph_uuid_value(after == NULL ? &lowest_id : after), ph_i64(max));
-    return result == PH_OK ? visit_rows(journal, rows, each, ctx, out_count, err) : result;
+    PH_TRY(ph_db_query(journal->options->db, &rows, err, PH_STMT_QUEUE_PAGE,
+                       ph_uuid_value(after == NULL ? &lowest_id : after), ph_i64(max)));
+    return visit_rows(journal, rows, each, ctx, out_count, err);
 }
 
 static int list(struct ph_journal *base, const struct ph_uuid *after, unsigned max, ph_journal_each *each,
@@ -66,11 +67,9 @@ static int get(struct ph_journal *base, const struct ph_uuid *id, ph_journal_eac
     struct sqlite_journal *journal = (struct sqlite_journal *)base;
     struct ph_rows *rows = NULL;
     unsigned count = 0;
-    int result = ph_db_query(journal->options->db, &rows, err, PH_STMT_QUEUE_GET, ph_uuid_value(id));
-    if (result == PH_OK) {
-        result = visit_rows(journal, rows, each, ctx, &count, err);
-    }
-    return result == PH_OK && count == 0 ? ph_queue_fail_not_found(id, err) : result;
+    PH_TRY(ph_db_query(journal->options->db, &rows, err, PH_STMT_QUEUE_GET, ph_uuid_value(id)));
+    PH_TRY(visit_rows(journal, rows, each, ctx, &count, err));
+    return count == 0 ? ph_queue_fail_not_found(id, err) : PH_OK;
 }
 
 struct load {
@@ -96,11 +95,10 @@ static int start(struct ph_journal *base, struct ph_error *err)
     struct sqlite_journal *journal = (struct sqlite_journal *)base;
     struct load load = {.queue = journal->queue};
     unsigned count = LOAD_PAGE_ROWS;
-    int result = PH_OK;
-    while (result == PH_OK && count == LOAD_PAGE_ROWS) {
-        result = visit_page(journal, &load.last, LOAD_PAGE_ROWS, load_row, &load, &count, err);
+    while (count == LOAD_PAGE_ROWS) {
+        PH_TRY(visit_page(journal, &load.last, LOAD_PAGE_ROWS, load_row, &load, &count, err));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Writing ---- */
@@ -163,19 +161,15 @@ static int remove_entry(struct ph_journal *base, struct ph_plan *plan, struct ph
 static int delete_damaged(struct ph_db *db, const struct ph_log *log, const struct ph_uuid *id,
                           struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     add_removal(&plan, id);
-    int result = ph_db_apply(db, &plan, err);
-    if (result == PH_OK) {
-        char text[PH_UUID_TEXT_LEN + 1];
-        ph_uuid_format(id, text);
-        ph_problem_clear(log, PH_PROBLEM_QUEUE_UNREADABLE, text);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_db_apply(db, &plan, err));
+    char text[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(id, text);
+    ph_problem_clear(log, PH_PROBLEM_QUEUE_UNREADABLE, text);
+    return PH_OK;
 }
 
 /* A row is not in memory if the process is brief, if its record is damaged, or if the outcome of its plan was unknown. */
@@ -223,13 +217,11 @@ static void lower_version_if_empty(struct sqlite_journal *journal)
     if (visit_page(journal, NULL, 1, ignore_row, NULL, &count, &ignored) != PH_OK || count > 0) {
         return;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_plan_add_values(&plan, PH_STAGE_END, PH_STMT_QUEUE_VERSION_LOWER, 0, NULL, 0);
     (void)!ph_db_apply(journal->options->db, &plan, &ignored);
-    ph_arena_fini(&arena);
 }
 
 static void close_journal(struct ph_journal *base, bool is_complete)

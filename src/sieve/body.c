@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The body test (RFC 5173) and extracttext (RFC 5703 section 7). */
+#include "base/local.h"
 #include "base/utf8.h"
 #include "mime/part_text.h"
 #include "mime/search_form.h"
@@ -82,13 +83,12 @@ static void match_part(struct ph_sieve_match *match, const struct ph_part *part,
         }
         (void)ph_sieve_match_value(match, header);
     } else {
-        struct ph_buf text = PH_BUF(PH_SIEVE_BODY_BYTES_MAX);
+        PH_LOCAL_BUF(text, PH_SIEVE_BODY_BYTES_MAX);
         (void)decode(run, part, strips_html, SIZE_MAX, &text);
         if (ph_sieve_match_value(match, ph_buf_view(&text)) && strips_html && !ph_sieve_counts(match->node) &&
             ph_join_lines(&text)) {
             (void)ph_sieve_match_value(match, ph_buf_view(&text));
         }
-        ph_buf_fini(&text);
     }
 }
 
@@ -117,7 +117,7 @@ bool ph_sieve_test_body(struct ph_sieve_run *run, const struct ph_sieve_node *no
 void ph_sieve_extract_text(struct ph_sieve_run *run, const struct ph_sieve_node *node)
 {
     const struct ph_part *part = run->message.parts.items[run->part].mime;
-    struct ph_buf text = PH_BUF(PH_SIEVE_MEMORY_MAX);
+    PH_LOCAL_BUF(text, PH_SIEVE_MEMORY_MAX);
     if (!ph_part_is_text(part) || !decode(run, part, true, PH_SIEVE_VALUE_BYTES_MAX, &text)) {
         ph_buf_clear(&text);
     }
@@ -132,5 +132,4 @@ void ph_sieve_extract_text(struct ph_sieve_run *run, const struct ph_sieve_node 
         value.len -= rest.len;
     }
     ph_sieve_set(run, node, value);
-    ph_buf_fini(&text);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "sieve/field.h"
 
+#include "base/local.h"
 #include "base/text/idna.h"
 #include "base/utf8.h"
 #include "mime/address.h"
@@ -80,11 +81,10 @@ static bool put_addresses(struct ph_buf *out, struct ph_bytes text)
 {
     struct ph_mime_address_reader reader = ph_mime_addresses(text);
     struct ph_mime_address address;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     const size_t before = out->len;
     const char *separator = "";
     bool is_valid = true;
-    ph_arena_init(&arena, 0);
     while (is_valid && ph_mime_address_next(&reader, &arena, &address)) {
         ph_buf_str(out, address.kind == PH_MIME_ADDRESS_GROUP_END ? ";" : separator);
         separator = address.kind == PH_MIME_ADDRESS_GROUP ? "" : ",\r\n";
@@ -106,14 +106,13 @@ static bool put_addresses(struct ph_buf *out, struct ph_bytes text)
             ph_buf_byte(out, '>');
         }
     }
-    ph_arena_fini(&arena);
     out->len = is_valid ? out->len : before;
     return out->len > before;
 }
 
 void ph_sieve_put_field(struct ph_buf *out, struct ph_bytes name, struct ph_bytes value)
 {
-    struct ph_buf line = PH_BUF(value.len + 1);
+    PH_LOCAL_BUF(line, value.len + 1);
     while (value.len > 0) {
         size_t end = ph_bytes_find_crlf(value);
         ph_sieve_put_clean(&line, ph_bytes_first(value, end), true);
@@ -131,5 +130,4 @@ void ph_sieve_put_field(struct ph_buf *out, struct ph_bytes name, struct ph_byte
         put_encoded(out, text, name.len + 1);
     }
     ph_buf_str(out, "\r\n");
-    ph_buf_fini(&line);
 }

@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/array.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "sieve/regex-private.h"
 #include "sieve/text.h"
@@ -251,7 +252,7 @@ static void repeat(struct compiler *c, size_t start, int min, int max)
     if (len == 0 || c->cause != NULL) {
         return;
     }
-    struct ph_regex_instruction *operand = ph_alloc((size_t)len * sizeof *operand);
+    PH_LOCAL_HEAP struct ph_regex_instruction *operand = ph_alloc((size_t)len * sizeof *operand);
     memcpy(operand, c->program.items + start, (size_t)len * sizeof *operand);
     c->program.count = start;
     for (int i = 0; i < min; i++) {
@@ -268,7 +269,6 @@ static void repeat(struct compiler *c, size_t start, int min, int max)
         emit(c, PH_REGEX_SPLIT, 1, left * (len + 1));
         emit_copy(c, operand, len);
     }
-    free(operand);
 }
 
 static void parse_repetitions(struct compiler *c, size_t start)
@@ -291,7 +291,7 @@ static void parse_repetitions(struct compiler *c, size_t start)
 
 static void parse_alternatives(struct compiler *c, unsigned depth)
 {
-    PH_ARRAY(size_t) jumps = {0};
+    PH_LOCAL_HEAP PH_ARRAY(size_t) jumps = {0};
     for (;;) {
         size_t branch = c->program.count;
         while (peek(c, 0) >= 0 && peek(c, 0) != '|' && (peek(c, 0) != ')' || depth == 0)) {
@@ -311,7 +311,6 @@ static void parse_alternatives(struct compiler *c, unsigned depth)
     for (size_t i = 0; i < jumps.count; i++) {
         c->program.items[jumps.items[i]].x = (int)(c->program.count - jumps.items[i]);
     }
-    ph_array_fini(&jumps);
 }
 
 const struct ph_sieve_regex *ph_sieve_regex_compile(struct ph_bytes pattern, bool ignores_case,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compiles strings: encoded characters (RFC 5228 section 2.4.2.4), then variable references (RFC 5229 section 3, RFC 6609). */
+#include "base/local.h"
 #include "sieve/compiler-private.h"
 
 enum { VARIABLES_MAX = 1024, VARIABLE_NAME_BYTES_MAX = 64, CODE_POINT_MAX = 0x10FFFF };
@@ -183,7 +184,7 @@ static bool compile_reference(struct ph_sieve_compiler *c, struct ph_bytes name,
 
 static bool compile_references(struct ph_sieve_compiler *c, struct ph_sieve_string *string)
 {
-    PH_ARRAY(struct ph_sieve_piece) pieces = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_sieve_piece) pieces = {0};
     struct ph_bytes text = string->text;
     size_t literal = 0;
     bool is_valid = true;
@@ -207,14 +208,13 @@ static bool compile_references(struct ph_sieve_compiler *c, struct ph_sieve_stri
         string->pieces = memcpy(ph_sieve_allocate(c, bytes), pieces.items, bytes);
         string->piece_count = (unsigned)pieces.count;
     }
-    ph_array_fini(&pieces);
     return is_valid;
 }
 
 bool ph_sieve_string_compile(struct ph_sieve_compiler *c, struct ph_sieve_string *out_string)
 {
     struct ph_bytes text = c->token.text;
-    struct ph_buf decoded = PH_BUF(text.len);
+    PH_LOCAL_BUF(decoded, text.len);
     bool is_valid = true;
     if ((c->script->required & PH_SIEVE_EXT(ENCODED)) != 0) {
         is_valid = decode_characters(c, text, &decoded);
@@ -225,7 +225,6 @@ bool ph_sieve_string_compile(struct ph_sieve_compiler *c, struct ph_sieve_string
     out_string->end = (unsigned)c->offset;
     out_string->text = ph_bytes_of(ph_arena_strdup(&c->script->arena, text), text.len);
     c->script->bytes += text.len + sizeof(max_align_t);
-    ph_buf_fini(&decoded);
     return is_valid &&
            ((c->script->required & PH_SIEVE_EXT(VARIABLES)) == 0 || compile_references(c, out_string));
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rules that the syntax tables cannot express. Strings with variables are checked again when they are expanded. */
+#include "base/local.h"
 #include "base/utf8.h"
 #include "sieve/address.h"
 #include "sieve/compiler-private.h"
@@ -32,11 +33,8 @@ static bool forbid_variables(struct ph_sieve_compiler *c, const struct ph_sieve_
 
 static bool is_address(struct ph_bytes text)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    bool is_valid = ph_sieve_address_parse(text, &arena, &text);
-    ph_arena_fini(&arena);
-    return is_valid;
+    PH_LOCAL_ARENA(arena);
+    return ph_sieve_address_parse(text, &arena, &text);
 }
 
 /* RFC 5228 section 5.1 restricts the address test to fields that contain addresses. */

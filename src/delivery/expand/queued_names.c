@@ -5,6 +5,7 @@
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
 #include "account/identity.h"
+#include "base/local.h"
 #include "delivery/delivery-private.h"
 #include "delivery/expand/recipient.h"
 
@@ -25,10 +26,9 @@ bool ph_queued_owner(struct ph_accounts *accounts, const struct ph_queue_message
 int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
                          struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes user;
     struct ph_bytes renamed;
-    ph_arena_init(&arena, 0);
     const bool exists = ph_queued_user(accounts, message, &arena, &user);
     const char *reason = !exists ? "was removed" : ph_user_is_blocked(accounts, user) ? "is suspended" : NULL;
     /* The lookup itself renames an account whose entry has a new address. */
@@ -37,7 +37,6 @@ int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_mes
          ph_directory_refuses(accounts, renamed, &arena))) {
         reason = "is disabled or deleted in the directory";
     }
-    ph_arena_fini(&arena);
     return reason == NULL ? PH_OK : ph_fail(err, PH_EDENIED, "the user %s", reason);
 }
 

@@ -8,6 +8,7 @@
  * would show the recipients of one message to each other.
  */
 #include "account/address.h"
+#include "base/local.h"
 #include "delivery/expand/postmaster.h"
 #include "delivery/intake/intake.h"
 #include "delivery/policy/policy.h"
@@ -22,12 +23,12 @@ static int expand(struct ph_delivery *delivery, struct ph_bytes address, struct 
                   struct ph_error *err)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
-    const int result = ph_recipient_expand_for(
+    PH_TRY(ph_recipient_expand_for(
         options->accounts, options->subaddress_separator, address,
         (struct ph_expansion_gate){ph_access_check_poster, ph_access_is_blocked, delivery}, &delivery->lookup,
-        out_targets, err);
-    if (result != PH_OK || out_targets->count + out_targets->outside_count > 0 || out_targets->is_discarded) {
-        return result;
+        out_targets, err));
+    if (out_targets->count + out_targets->outside_count > 0 || out_targets->is_discarded) {
+        return PH_OK;
     }
     delivery->refusal = PH_REFUSAL_POSTER;
     return ph_fail(err, PH_EDENIED, "the sender may not post to %s",
@@ -42,11 +43,9 @@ static int expand_site_postmaster(struct ph_delivery *delivery, struct ph_target
     if (options->postmaster != NULL) {
         return expand(delivery, ph_bytes_str(options->postmaster), out_targets, err);
     }
-    const int result = ph_site_domain(delivery->shared, &delivery->lookup, &domain, err);
-    return result == PH_OK
-               ? expand(delivery, ph_address_join(PH_BYTES("postmaster"), domain, &delivery->lookup),
-                        out_targets, err)
-               : result;
+    PH_TRY(ph_site_domain(delivery->shared, &delivery->lookup, &domain, err));
+    return expand(delivery, ph_address_join(PH_BYTES("postmaster"), domain, &delivery->lookup), out_targets,
+                  err);
 }
 
 /* The configured postmaster has the bare <postmaster>, and those of domains that have none. */
@@ -142,16 +141,11 @@ static int resolve_srs(struct ph_delivery *delivery, struct ph_bytes address, bo
         return ph_fail(err, PH_ENOTFOUND, "an SRS address accepts only bounces");
     }
     struct ph_bytes source;
-    int result = ph_address_canonical_in_envelope(address, &delivery->lookup, &source, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_address_canonical_in_envelope(address, &delivery->lookup, &source, err));
+    int result = PH_OK;
     do { /* each turn shortens the address */
-        result =
-            ph_srs_reverse(&key, ph_sending_day(delivery->shared), address, &delivery->lookup, &address, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_srs_reverse(&key, ph_sending_day(delivery->shared), address, &delivery->lookup, &address,
+                              err));
         result = check_local(delivery, address, err);
     } while (result == PH_OK && has_our_srs_form(address));
     if (result != PH_ENOTFOUND) {
@@ -166,9 +160,9 @@ static int resolve_srs(struct ph_delivery *delivery, struct ph_bytes address, bo
 static int resolve_without_sending(struct ph_delivery *delivery, struct ph_bytes address,
                                    struct ph_targets *out_targets, struct ph_error *err)
 {
-    const int result = resolve_local(delivery, address, out_targets, err);
-    if (result != PH_OK || out_targets->outside_count == 0) {
-        return result;
+    PH_TRY(resolve_local(delivery, address, out_targets, err));
+    if (out_targets->outside_count == 0) {
+        return PH_OK;
     }
     delivery->refusal = PH_REFUSAL_SENDING_OFF;
     return ph_fail(
@@ -201,8 +195,8 @@ static int resolve_outside(struct ph_delivery *delivery, struct ph_bytes address
     targets->outside = ph_arena_zalloc(arena, sizeof *targets->outside);
     targets->outside->is_routed = true;
     targets->outside_count = 1;
-    const int result = ph_address_canonical_in_envelope(address, arena, &out_resolved->local, err);
-    return result == PH_OK ? outside_form(address, arena, &targets->outside->address, err) : result;
+    PH_TRY(ph_address_canonical_in_envelope(address, arena, &out_resolved->local, err));
+    return outside_form(address, arena, &targets->outside->address, err);
 }
 
 int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address, bool may_relay,

@@ -5,6 +5,7 @@
  */
 #include "account/address.h"
 #include "account/user_name.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/filing/filing.h"
 #include "delivery/trace.h"
@@ -60,13 +61,9 @@ static bool is_own_address(const struct ph_delivery *delivery, struct ph_bytes u
     if (ph_address_eq(address, user)) {
         return true;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool is_own =
-        ph_address_canonical(address, &arena, &address, NULL) == PH_OK &&
-        ph_bytes_eq(address, ph_user_address(delivery->shared->options.accounts, user, &arena));
-    ph_arena_fini(&arena);
-    return is_own;
+    PH_LOCAL_ARENA(arena);
+    return ph_address_canonical(address, &arena, &address, NULL) == PH_OK &&
+           ph_bytes_eq(address, ph_user_address(delivery->shared->options.accounts, user, &arena));
 }
 
 size_t ph_filing_put_trace(struct ph_buf *out, const struct ph_delivery *delivery,

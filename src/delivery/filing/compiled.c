@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "base/cache.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "base/text/small_file.h"
@@ -70,21 +71,18 @@ static struct ph_bytes without_suffix(const char *file_name)
 
 static int add_file(struct ph_admin_scripts *scripts, const char *path, struct ph_error *err)
 {
-    struct ph_buf source = PH_BUF(PH_SIEVE_SCRIPT_BYTES_MAX);
+    PH_LOCAL_BUF(source, PH_SIEVE_SCRIPT_BYTES_MAX);
     struct ph_sieve_script *script = NULL;
     struct ph_sieve_diagnostic diagnostic;
-    int result = read_file(path, &source, err);
-    if (result == PH_OK && ph_sieve_compile(ph_buf_view(&source), &script, &diagnostic) != PH_OK) {
-        result = ph_fail(err, PH_EINVALID, "%s: line %u, column %u: %s", path, diagnostic.line,
-                         diagnostic.column, diagnostic.text);
+    PH_TRY(read_file(path, &source, err));
+    if (ph_sieve_compile(ph_buf_view(&source), &script, &diagnostic) != PH_OK) {
+        return ph_fail(err, PH_EINVALID, "%s: line %u, column %u: %s", path, diagnostic.line,
+                       diagnostic.column, diagnostic.text);
     }
-    ph_buf_fini(&source);
-    if (result == PH_OK) {
-        const char *slash = strrchr(path, '/');
-        char *name = ph_bytes_dup(without_suffix(slash == NULL ? path : slash + 1));
-        ph_array_push(scripts, (struct ph_admin_script){name, script});
-    }
-    return result;
+    const char *slash = strrchr(path, '/');
+    char *name = ph_bytes_dup(without_suffix(slash == NULL ? path : slash + 1));
+    ph_array_push(scripts, (struct ph_admin_script){name, script});
+    return PH_OK;
 }
 
 static int is_script_file(const struct dirent *entry)
@@ -199,10 +197,7 @@ int ph_compiled_scripts_new(const struct ph_deliveries_options *options,
                             struct ph_compiled_scripts **out_cache, struct ph_error *err)
 {
     struct ph_admin_sieve *sieve = NULL;
-    const int result = ph_admin_sieve_read(&options->sieve, &sieve, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_admin_sieve_read(&options->sieve, &sieve, err));
     struct ph_compiled_scripts *cache = ph_zalloc(sizeof *cache);
     cache->mailboxes = options->mailboxes;
     pthread_mutex_init(&cache->lock, NULL);

@@ -8,6 +8,7 @@
  * body, because a plan that fails removes the content that it wrote.
  */
 #include "account/identity.h"
+#include "base/local.h"
 #include "delivery/filing/filing.h"
 #include "delivery/intake/intake.h"
 #include "delivery/trace.h"
@@ -81,13 +82,11 @@ static int put_content(struct ph_delivery *delivery, struct ph_plan *plan,
                      .length = delivery->spool.size - ph_delivery_header_bytes(delivery)},
          .references = body_references},
     };
-    int rc = ph_blob_put_all(delivery->shared->options.blobs, plan, items, body_references > 0 ? 2 : 1,
-                             &delivery->error);
-    if (rc == PH_OK) {
-        append->header_blob = items[0].id;
-        append->body_blob = body_references > 0 ? items[1].id : append->body_blob;
-    }
-    return rc;
+    PH_TRY(ph_blob_put_all(delivery->shared->options.blobs, plan, items, body_references > 0 ? 2 : 1,
+                           &delivery->error));
+    append->header_blob = items[0].id;
+    append->body_blob = body_references > 0 ? items[1].id : append->body_blob;
+    return PH_OK;
 }
 
 static int append_copy(struct ph_delivery *delivery, struct ph_plan *plan, const struct ph_target *target,
@@ -96,10 +95,7 @@ static int append_copy(struct ph_delivery *delivery, struct ph_plan *plan, const
 {
     append->header_bytes = header->prefix.len + header->length;
     append->total_bytes = append->header_bytes + delivery->spool.size - ph_delivery_header_bytes(delivery);
-    int rc = put_content(delivery, plan, header, body_references, append);
-    if (rc != PH_OK) {
-        return rc;
-    }
+    PH_TRY(put_content(delivery, plan, header, body_references, append));
     struct ph_access access = {.user = target->user, .is_administrator = true, .by = &delivery->origin.by};
     return ph_mailbox_append(delivery->shared->options.mailboxes, &access, target->user, target->mailbox,
                              append, plan, &delivery->error);
@@ -139,10 +135,7 @@ static int summarize_edited(struct ph_delivery *delivery, struct ph_bytes header
     ph_summary_header(summary, header);
     for (uint64_t at = ph_delivery_header_bytes(delivery); at < size; at += PIECE_BYTES) {
         const size_t len = size - at < PIECE_BYTES ? (size_t)(size - at) : PIECE_BYTES;
-        const int rc = ph_spool_read(&delivery->spool, at, piece, len, &delivery->error);
-        if (rc != PH_OK) {
-            return rc;
-        }
+        PH_TRY(ph_spool_read(&delivery->spool, at, piece, len, &delivery->error));
         ph_summary_body(summary, ph_bytes_of(piece, len));
     }
     return PH_OK;
@@ -155,23 +148,20 @@ static int add_edited(struct ph_delivery *delivery, struct ph_plan *plan, const 
     const uint64_t body_at = ph_delivery_header_bytes(delivery);
     const struct ph_blob_content whole = {header, &delivery->spool, body_at, delivery->spool.size - body_at};
     struct ph_append edited = *append;
-    struct ph_summary summary;
+    PH_LOCAL(ph_summary_fini) struct ph_summary summary;
     ph_summary_init(&summary);
-    int rc = edited.has_summary ? summarize_edited(delivery, header, &summary) : PH_OK;
-    if (rc == PH_OK && edited.has_summary) {
+    PH_TRY(edited.has_summary ? summarize_edited(delivery, header, &summary) : PH_OK);
+    if (edited.has_summary) {
         ph_summary_finish(&summary, PH_BYTES(""), &edited.envelope, &edited.bodystructure);
         edited.preview = (struct ph_bytes){0};
         ph_append_add_preview(&edited, ph_summary_tree(&summary), &delivery->spool, body_at,
                               &delivery->arena);
-        rc = ph_message_properties(delivery->shared->options.mailboxes, &whole, &delivery->arena,
-                                   &edited.properties, &delivery->error);
+        PH_TRY(ph_message_properties(delivery->shared->options.mailboxes, &whole, &delivery->arena,
+                                     &edited.properties, &delivery->error));
     }
-    if (rc == PH_OK) {
-        const struct ph_blob_content content = {.prefix = header, .spool = &delivery->spool};
-        rc = append_copy(delivery, plan, target, &content, body_references, &edited);
-        append->body_blob = edited.body_blob;
-    }
-    ph_summary_fini(&summary);
+    const struct ph_blob_content content = {.prefix = header, .spool = &delivery->spool};
+    const int rc = append_copy(delivery, plan, target, &content, body_references, &edited);
+    append->body_blob = edited.body_blob;
     return rc;
 }
 
@@ -280,16 +270,11 @@ static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsign
 /* Stores the next COUNT copies and waits for the result. */
 static int store_batch(struct ph_delivery *delivery, struct ph_db *db, struct copies *copies, unsigned count)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    int rc = add_batch(delivery, copies, count, &plan);
-    if (rc == PH_OK && !delivery->is_dry_run) {
-        rc = ph_db_apply(db, &plan, &delivery->error);
-    }
-    ph_arena_fini(&arena);
-    return rc;
+    PH_TRY(add_batch(delivery, copies, count, &plan));
+    return !delivery->is_dry_run ? ph_db_apply(db, &plan, &delivery->error) : PH_OK;
 }
 
 /* Stores a batch, and repeats it after a temporary failure if earlier batches are stored. That may duplicate the message

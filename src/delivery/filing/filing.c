@@ -7,6 +7,7 @@
 
 #include "account/address.h"
 #include "auth/access.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/expand/former_holders.h"
 #include "delivery/filing/compiled.h"
@@ -139,7 +140,7 @@ static struct ph_filed_copy *add_copy(struct decision *d, const struct ph_folder
 static void add_error_field(struct decision *d, struct ph_filed_copy *copy)
 {
     struct ph_bytes rest = copy->header.ptr != NULL ? copy->header : d->header;
-    struct ph_buf text = PH_BUF(rest.len + ERROR_FIELD_BYTES_MAX);
+    PH_LOCAL_BUF(text, rest.len + ERROR_FIELD_BYTES_MAX);
     struct ph_header_field first;
     if (ph_header_next(&rest, &first)) {
         ph_buf_bytes(&text, first.whole);
@@ -151,7 +152,6 @@ static void add_error_field(struct decision *d, struct ph_filed_copy *copy)
     if (!text.has_overflowed) {
         copy->header = ph_arena_bytes(&d->delivery->arena, ph_buf_view(&text));
     }
-    ph_buf_fini(&text);
 }
 
 /* Returns the error for the log and the history. A script with variables can put the message's text into the cause, so only the
@@ -170,10 +170,7 @@ static const char *loggable_error(const struct decision *d)
 static int keep(struct decision *d)
 {
     struct ph_folder_place place = {.owner = d->user, .rights = PH_RIGHTS_ALL};
-    const int result = find_default_mailbox(d, &place.name);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(find_default_mailbox(d, &place.name));
     struct ph_filed_copy *copy = add_copy(d, &place, d->keep);
     copy->reason = d->is_tagged ? "tagged as spam" : d->is_spam ? "spam" : NULL;
     if (d->filing->error != NULL) {
@@ -286,15 +283,11 @@ static void log_error(const struct decision *d)
 static int execute_all(struct decision *d, const struct ph_filter_result *outcome)
 {
     struct ph_filing *filing = d->filing;
-    int result = PH_OK;
     if (outcome->error != NULL) {
         filing->error = ph_arena_strdup(&d->delivery->arena, ph_bytes_str(outcome->error));
     }
-    for (size_t i = 0; result == PH_OK && i < outcome->count; i++) {
-        result = execute(d, &outcome->actions[i]);
-    }
-    if (result != PH_OK) {
-        return result;
+    for (size_t i = 0; i < outcome->count; i++) {
+        PH_TRY(execute(d, &outcome->actions[i]));
     }
     if (filing->error != NULL) {
         log_error(d);
@@ -404,10 +397,7 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
         return PH_OK;
     }
     target->state = PH_TARGET_DECIDED;
-    int result = ph_scripts_active(delivery->shared->options.mailboxes, d.user, &active, &delivery->error);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_scripts_active(delivery->shared->options.mailboxes, d.user, &active, &delivery->error));
     const bool has_scripts = active.exists || ph_compiled_scripts_has_admin(scripts);
     d.is_spam = ph_access_is_junk(delivery, d.user);
     d.is_tagged = d.is_spam && tags_spam(delivery, d.user);
@@ -415,17 +405,17 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
         subaddress_folder(delivery, d.user, input).len == 0) {
         return PH_OK;
     }
-    struct ph_buf header = PH_BUF(input->common.len + input->rest.len + PH_COPY_TRACE_BYTES_MAX);
+    PH_LOCAL_BUF(header, input->common.len + input->rest.len + PH_COPY_TRACE_BYTES_MAX);
     (void)ph_buf_reserve(&header, input->common.len + input->rest.len + PH_TRACE_BYTES_MAX / 8);
     put_header(&header, &d);
     d.header = ph_buf_view(&header);
     d.filing = ph_arena_zalloc(&delivery->arena, sizeof *d.filing);
     target->filing = d.filing;
     target->state = PH_TARGET_DECIDING;
-    result = header.has_overflowed
-                 ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
-             : has_scripts ? run_scripts(&d, &active)
-                           : keep(&d);
+    const int result = header.has_overflowed
+                           ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
+                       : has_scripts ? run_scripts(&d, &active)
+                                     : keep(&d);
     target = &delivery->targets.list[index];
     target->state = PH_TARGET_DECIDED;
     if (delivery->awaits_script_thread) {
@@ -433,7 +423,6 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
         target->filing =
             NULL; /* the user may have no script by then, and an empty filing would discard the message */
     }
-    ph_buf_fini(&header);
     return result;
 }
 

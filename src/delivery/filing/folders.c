@@ -6,6 +6,7 @@
 #include "delivery/filing/folders.h"
 
 #include "account/account_state.h"
+#include "base/local.h"
 #include "delivery/delivery-private.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/acl/rights.h"
@@ -68,23 +69,21 @@ static int read_list(struct ph_folders *folders, struct ph_error *err)
 int ph_folders_find_use(struct ph_folders *folders, unsigned use, struct ph_bytes *out_name,
                         struct ph_error *err)
 {
-    const int result = read_list(folders, err);
-    for (const struct ph_folder *folder = folders->list; result == PH_OK && folder != NULL;
-         folder = folder->next) {
+    PH_TRY(read_list(folders, err));
+    for (const struct ph_folder *folder = folders->list; folder != NULL; folder = folder->next) {
         if ((folder->uses & use) != 0) {
             *out_name = folder->name;
             return PH_OK;
         }
     }
-    return result == PH_OK ? PH_ENOTFOUND : result;
+    return PH_ENOTFOUND;
 }
 
 int ph_folders_find_id(struct ph_folders *folders, struct ph_bytes id, struct ph_bytes *out_name,
                        struct ph_error *err)
 {
-    const int result = read_list(folders, err);
-    for (const struct ph_folder *folder = folders->list; result == PH_OK && folder != NULL;
-         folder = folder->next) {
+    PH_TRY(read_list(folders, err));
+    for (const struct ph_folder *folder = folders->list; folder != NULL; folder = folder->next) {
         char text[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&folder->id, text);
         if (ph_bytes_eq(id, ph_bytes_str(text))) {
@@ -92,7 +91,7 @@ int ph_folders_find_id(struct ph_folders *folders, struct ph_bytes id, struct ph
             return PH_OK;
         }
     }
-    return result == PH_OK ? PH_ENOTFOUND : result;
+    return PH_ENOTFOUND;
 }
 
 static struct ph_folder_place parse_name(struct ph_folders *folders, struct ph_bytes shown)
@@ -138,12 +137,9 @@ int ph_folders_find_shared(struct ph_folders *folders, struct ph_bytes shown,
     struct ph_folder_place place = parse_name(folders, shown);
     struct ph_mailbox_row row = {0};
     bool exists;
-    int result = make_canonical(folders, place.owner, &place.name, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    result = ph_rights_find_now(options->mailboxes, &access, place.owner, place.name, PH_RIGHT_POST, &row,
-                                &exists, err);
+    PH_TRY(make_canonical(folders, place.owner, &place.name, err));
+    int result = ph_rights_find_now(options->mailboxes, &access, place.owner, place.name, PH_RIGHT_POST, &row,
+                                    &exists, err);
     if (result == PH_ENOTFOUND || result == PH_EDENIED) {
         result = ph_rights_find_now(options->mailboxes, &access, place.owner, place.name, PH_RIGHT_INSERT,
                                     &row, &exists, err);
@@ -169,14 +165,10 @@ int ph_folders_find_default(struct ph_folders *folders, struct ph_bytes shown, u
     struct ph_default_mailbox pending = {0};
     struct ph_mailbox mailbox;
     struct ph_bytes name = {0};
-    int result = shown.ptr == NULL ? PH_OK : stored_name(folders, shown, &name, err);
-    result = result == PH_OK ? ph_defaults_find_pending(mailboxes, folders->user, name, use, &pending, err)
-                             : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(shown.ptr == NULL ? PH_OK : stored_name(folders, shown, &name, err));
+    PH_TRY(ph_defaults_find_pending(mailboxes, folders->user, name, use, &pending, err));
     /* A default is not created if another mailbox has its special use. */
-    result = ph_folders_find_use(folders, pending.use, &name, err);
+    const int result = ph_folders_find_use(folders, pending.use, &name, err);
     if (result != PH_ENOTFOUND) {
         return result == PH_OK ? PH_ENOTFOUND : result;
     }
@@ -194,14 +186,14 @@ int ph_folders_find(struct ph_folders *folders, struct ph_bytes shown, unsigned 
 {
     const struct ph_access access = access_of(folders);
     struct ph_mailbox mailbox;
-    int result = stored_name(folders, shown, out_name, err);
-    if (result == PH_OK && use != 0) {
+    PH_TRY(stored_name(folders, shown, out_name, err));
+    if (use != 0) {
         struct ph_bytes used = {0};
-        result = ph_folders_find_use(folders, use, &used, err);
-        return result == PH_OK && !ph_bytes_eq(used, *out_name) ? PH_ENOTFOUND : result;
+        PH_TRY(ph_folders_find_use(folders, use, &used, err));
+        return !ph_bytes_eq(used, *out_name) ? PH_ENOTFOUND : PH_OK;
     }
-    if (result != PH_OK || ph_mailbox_name_is_inbox(*out_name)) {
-        return result;
+    if (ph_mailbox_name_is_inbox(*out_name)) {
+        return PH_OK;
     }
     return ph_mailbox_open(folders->deliveries->options.mailboxes, &access, folders->user, *out_name,
                            folders->arena, &mailbox, err);

@@ -9,6 +9,7 @@
  */
 #include "account/customers.h"
 #include "account/domain_settings.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "base/utf8.h"
 #include "delivery/filing/compiled.h"
@@ -105,10 +106,7 @@ static int redirect_outside(struct ph_delivery *delivery, unsigned index, struct
         has_field(input->rest, "X-Loop", ph_bytes_str(token))) {
         return ph_fail(&delivery->error, PH_EDENIED, "mail loop");
     }
-    const int result = counted == 0 ? PH_OK : ph_sending_take(delivery, target->target.user, counted, &limit);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(counted == 0 ? PH_OK : ph_sending_take(delivery, target->target.user, counted, &limit));
     if (limit != NULL) {
         return ph_fail(&delivery->error, PH_EDENIED, "the sending limit is reached (%s)", limit);
     }
@@ -149,10 +147,9 @@ static int take_edited_header(struct ph_delivery *delivery, struct ph_bytes user
     }
     const bool has_new_author = differ(before, *header, "From Sender");
     if (authserv_id != NULL && (has_new_author || differ(before, *header, "Authentication-Results"))) {
-        struct ph_buf stripped = PH_BUF(header->len);
+        PH_LOCAL_BUF(stripped, header->len);
         (void)ph_auth_results_strip(*header, authserv_id, &stripped);
         *header = ph_arena_bytes(&delivery->arena, ph_buf_view(&stripped));
-        ph_buf_fini(&stripped);
     }
     const struct ph_author author = {delivery->shared, user, &delivery->lookup, &delivery->error};
     return has_new_author ? ph_sender_check_header(&author, *header) : PH_OK;
@@ -206,10 +203,7 @@ static int add_outside(struct ph_delivery *delivery, unsigned index, const struc
             : user;
     const bool is_forward = !ph_bytes_eq(owner, user) && ph_bytes_eq(owner, outside->forwarder);
     bool is_within_limit = false;
-    const int result = is_forward ? ph_owner_count_forward(delivery, owner, &is_within_limit) : PH_OK;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(is_forward ? ph_owner_count_forward(delivery, owner, &is_within_limit) : PH_OK);
     if (is_forward && !is_within_limit) {
         found->users.list[found->users.count++] =
             (struct ph_target){ph_arena_bytes(&delivery->arena, owner), PH_BYTES("INBOX")};
@@ -231,10 +225,7 @@ static int find_destinations(struct ph_delivery *delivery, unsigned index,
 {
     struct ph_arena *arena = &delivery->arena;
     struct ph_resolved resolved;
-    int result = ph_delivery_resolve_for_user(delivery, action->redirect.address, &resolved);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_delivery_resolve_for_user(delivery, action->redirect.address, &resolved));
     const struct ph_targets *targets = &resolved.targets;
     struct ph_filing *filing = delivery->targets.list[index].filing;
     filing->passed = ph_journal_keep_passed(delivery, targets, filing->passed);
@@ -247,12 +238,12 @@ static int find_destinations(struct ph_delivery *delivery, unsigned index,
     found->redirect->recipients =
         ph_arena_alloc(arena, (targets->outside_count + 1) * sizeof(struct ph_owned_copy));
     if (resolved.direct.len > 0) {
-        result = add_outside(delivery, index, action, &(struct ph_outside_target){resolved.direct}, found);
+        PH_TRY(add_outside(delivery, index, action, &(struct ph_outside_target){resolved.direct}, found));
     }
-    for (unsigned i = 0; result == PH_OK && i < targets->outside_count; i++) {
-        result = add_outside(delivery, index, action, &targets->outside[i], found);
+    for (unsigned i = 0; i < targets->outside_count; i++) {
+        PH_TRY(add_outside(delivery, index, action, &targets->outside[i], found));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_redirect_prepare(struct ph_delivery *delivery, unsigned index, const struct ph_sieve_action *action,
@@ -322,33 +313,29 @@ static int normalize_body(struct ph_delivery *delivery)
         return PH_OK;
     }
     const uint64_t size = delivery->spool.size;
-    struct ph_buf text = PH_BUF(ph_line_normalize_room(PIECE_BYTES));
+    PH_LOCAL_BUF(text, ph_line_normalize_room(PIECE_BYTES));
     struct ph_line_normalizer normalizer = {0};
     uint8_t space[PIECE_BYTES];
-    int result = PH_OK;
     delivery->redirected_body = ph_arena_alloc(&delivery->arena, sizeof *delivery->redirected_body);
     ph_spool_init(delivery->redirected_body, options->spool_directory, options->memory_max_bytes,
                   2 * size + 2);
-    for (uint64_t at = ph_delivery_header_bytes(delivery); result == PH_OK && at < size; at += PIECE_BYTES) {
+    for (uint64_t at = ph_delivery_header_bytes(delivery); at < size; at += PIECE_BYTES) {
         const struct ph_bytes piece =
             ph_bytes_of(space, size - at < PIECE_BYTES ? (size_t)(size - at) : PIECE_BYTES);
-        result = ph_spool_read(&delivery->spool, at, space, piece.len, &delivery->error);
-        if (result == PH_OK) {
-            delivery->has_8bit_body = delivery->has_8bit_body || !ph_utf8_is_ascii(piece);
-            ph_buf_clear(&text);
-            ph_line_normalize(&normalizer, piece, at + piece.len == size, &text);
-            result = ph_spool_write(delivery->redirected_body, ph_buf_view(&text), &delivery->error);
-        }
+        PH_TRY(ph_spool_read(&delivery->spool, at, space, piece.len, &delivery->error));
+        delivery->has_8bit_body = delivery->has_8bit_body || !ph_utf8_is_ascii(piece);
+        ph_buf_clear(&text);
+        ph_line_normalize(&normalizer, piece, at + piece.len == size, &text);
+        PH_TRY(ph_spool_write(delivery->redirected_body, ph_buf_view(&text), &delivery->error));
     }
-    ph_buf_fini(&text);
-    return result;
+    return PH_OK;
 }
 
 static struct ph_bytes outgoing_header(struct ph_delivery *delivery, struct ph_bytes user,
                                        struct ph_bytes header)
 {
-    struct ph_buf normal = PH_BUF(ph_line_normalize_room(header.len));
-    struct ph_buf text = PH_BUF(normal.max + LOOP_FIELD_BYTES);
+    PH_LOCAL_BUF(normal, ph_line_normalize_room(header.len));
+    PH_LOCAL_BUF(text, normal.max + LOOP_FIELD_BYTES);
     struct ph_line_normalizer normalizer = {0};
     struct ph_header_field field;
     char token[PH_SRS_DIGEST_LEN + 1];
@@ -366,8 +353,6 @@ static struct ph_bytes outgoing_header(struct ph_delivery *delivery, struct ph_b
     }
     ph_buf_bytes(&text, rest.len > 0 ? rest : PH_BYTES("\r\n"));
     header = ph_arena_bytes(&delivery->arena, ph_buf_view(&text));
-    ph_buf_fini(&normal);
-    ph_buf_fini(&text);
     return header;
 }
 
@@ -375,10 +360,7 @@ int ph_redirect_enqueue(struct ph_delivery *delivery, const struct ph_delivery_t
                         const struct ph_redirect *redirect, bool is_utf8)
 {
     const struct ph_bytes user = target->target.user;
-    const int result = normalize_body(delivery);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(normalize_body(delivery));
     struct ph_spool *body = delivery->redirected_body;
     const struct ph_blob_content content = {outgoing_header(delivery, user, redirect->header), body, 0,
                                             body->size};

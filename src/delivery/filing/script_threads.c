@@ -7,6 +7,7 @@
 #include "account/customers.h"
 #include "auth/grant.h"
 #include "base/fair_queue.h"
+#include "base/local.h"
 #include "delivery/delivery-private.h"
 
 /* At least two, so that one account cannot occupy them all. */
@@ -37,12 +38,10 @@ int ph_script_threads_submit(struct ph_deliveries *deliveries, struct ph_job *jo
         return ph_fail(err, PH_EUNAVAILABLE, "cannot run a long Sieve script: %.200s", cause.text);
     }
     const struct ph_hash_key *key = &deliveries->script_key;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const uint32_t account = ph_hash_keyed(key, user);
     const uint32_t customer =
         ph_hash_keyed(key, ph_customer_of(deliveries->options.accounts, ph_grant_domain_of(user), &arena));
-    ph_arena_fini(&arena);
     const uint32_t client = peer == NULL ? 0 : ph_hash_keyed(key, ph_address_client(peer));
     const struct ph_owners owners = {{account + client, account, customer}, 2};
     return ph_jobs_submit_for(deliveries->script_jobs, job, &owners) == PH_OK

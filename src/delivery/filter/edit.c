@@ -3,6 +3,7 @@
 #include "delivery/filter/edit.h"
 
 #include "account/address.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/delivery-private.h"
 
@@ -23,10 +24,7 @@ int ph_delivery_header(struct ph_delivery *delivery, struct ph_bytes *out_fields
     const uint8_t *header = ph_spool_view(&delivery->spool).ptr;
     if (header == NULL) {
         uint8_t *copy = ph_arena_alloc(&delivery->arena, len);
-        const int result = ph_spool_read(&delivery->spool, 0, copy, len, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_spool_read(&delivery->spool, 0, copy, len, err));
         header = copy;
     }
     *out_fields = ph_bytes_of(header, delivery->header_end.is_found ? len - 2 : len);
@@ -55,22 +53,21 @@ int ph_delivery_write_spool(struct ph_delivery *delivery, struct ph_spool *sourc
                             struct ph_error *err)
 {
     uint8_t piece[PIECE_BYTES];
-    int result = PH_OK;
-    for (; result == PH_OK && offset < source->size; offset += PIECE_BYTES) {
+    for (; offset < source->size; offset += PIECE_BYTES) {
         const size_t len =
             source->size - offset < PIECE_BYTES ? (size_t)(source->size - offset) : PIECE_BYTES;
         if (ph_spool_read(source, offset, piece, len, &delivery->error) != PH_OK) {
             delivery->failure = PH_EUNAVAILABLE; /* which the write reports */
         }
-        result = ph_delivery_write(delivery, ph_bytes_of(piece, len), err);
+        PH_TRY(ph_delivery_write(delivery, ph_bytes_of(piece, len), err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_delivery_replace_content(struct ph_delivery *delivery, struct ph_bytes fields, struct ph_spool *body,
                                 struct ph_error *err)
 {
-    struct ph_spool old = delivery->spool; /* FIELDS may point into it */
+    PH_LOCAL(ph_spool_fini) struct ph_spool old = delivery->spool; /* FIELDS may point into it */
     const uint64_t old_body_at = ph_delivery_header_bytes(delivery);
     ph_spool_init(&delivery->spool, delivery->shared->options.spool_directory,
                   delivery->shared->options.memory_max_bytes, old.size_max);
@@ -78,16 +75,10 @@ int ph_delivery_replace_content(struct ph_delivery *delivery, struct ph_bytes fi
     delivery->header_end = (struct ph_header_end){0};
     delivery->is_all_body = false;
     const bool is_unterminated = fields.len > 0 && fields.ptr[fields.len - 1] != '\n';
-    int result = ph_delivery_write(delivery, fields, err);
-    if (result == PH_OK) {
-        result = ph_delivery_write(delivery, is_unterminated ? PH_BYTES("\r\n\r\n") : PH_BYTES("\r\n"), err);
-    }
-    if (result == PH_OK) {
-        result = body != NULL ? ph_delivery_write_spool(delivery, body, 0, err)
-                              : ph_delivery_write_spool(delivery, &old, old_body_at, err);
-    }
-    ph_spool_fini(&old);
-    return result;
+    PH_TRY(ph_delivery_write(delivery, fields, err));
+    PH_TRY(ph_delivery_write(delivery, is_unterminated ? PH_BYTES("\r\n\r\n") : PH_BYTES("\r\n"), err));
+    return body != NULL ? ph_delivery_write_spool(delivery, body, 0, err)
+                        : ph_delivery_write_spool(delivery, &old, old_body_at, err);
 }
 
 void ph_delivery_add_trace_field(struct ph_delivery *delivery, struct ph_bytes field)
@@ -126,12 +117,10 @@ static int check_address(struct ph_bytes address, struct ph_error *err)
 
 int ph_delivery_change_sender(struct ph_delivery *delivery, struct ph_bytes sender, struct ph_error *err)
 {
-    const int result = check_address(sender, err);
-    if (result == PH_OK) {
-        delivery->sender = ph_arena_bytes(&delivery->arena, sender);
-        delivery->verdict.is_sender_verified = false;
-    }
-    return result;
+    PH_TRY(check_address(sender, err));
+    delivery->sender = ph_arena_bytes(&delivery->arena, sender);
+    delivery->verdict.is_sender_verified = false;
+    return PH_OK;
 }
 
 /* The summary is not computed for a message that is only queued, so its first mailbox needs another pass. */
@@ -156,18 +145,13 @@ int ph_delivery_add_filter_recipient(struct ph_delivery *delivery, struct ph_byt
 {
     const bool had_mailbox = delivery->targets.count > 0;
     unsigned index;
-    int result = check_address(address, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(check_address(address, err));
     const unsigned rules = delivery->rules; /* a filter's own recipient is not the sender's choice */
     delivery->rules &= ~(unsigned)(PH_ORIGIN_SCREENED | PH_ORIGIN_RESTRICTED);
-    result = ph_delivery_add_address(delivery, address, true, &index, err);
+    const int result = ph_delivery_add_address(delivery, address, true, &index, err);
     delivery->rules = rules;
-    if (result == PH_OK && !had_mailbox && delivery->targets.count > 0) {
-        result = ph_delivery_summarize_again(delivery, err);
-    }
-    return result;
+    PH_TRY(result);
+    return !had_mailbox && delivery->targets.count > 0 ? ph_delivery_summarize_again(delivery, err) : PH_OK;
 }
 
 void ph_delivery_collect_again(struct ph_delivery *delivery)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies a milter's changes to a delivery, and reads its spam verdict from the header fields that it has written. */
+#include "base/local.h"
 #include "delivery/filter/milter-private.h"
 #include "delivery/filter/spam_header.h"
 
@@ -19,7 +20,7 @@ static const struct {
 static void set_spam_verdict(const struct ph_milter_session *session, struct ph_delivery *delivery)
 {
     const struct ph_milter_changes *changes = &session->request.changes;
-    struct ph_buf written = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(written, SIZE_MAX / 2);
     for (size_t i = 0; i < changes->list.count; i++) {
         if (changes->list.items[i].name.len > 0) {
             ph_buf_bytes(&written, changes->list.items[i].text);
@@ -31,21 +32,18 @@ static void set_spam_verdict(const struct ph_milter_session *session, struct ph_
         verdict.is_tested = verdict.is_tested || session->config->is_spam_filter;
         ph_delivery_set_spam(delivery, &verdict);
     }
-    ph_buf_fini(&written);
 }
 
 static int change_content(struct ph_milter_request *request, struct ph_delivery *delivery,
                           struct ph_error *err)
 {
-    struct ph_buf fields = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(fields, SIZE_MAX / 2);
     if (!request->has_new_body && !ph_milter_changes_affect_header(&request->changes)) {
         return PH_OK;
     }
     ph_milter_changes_apply(&request->changes, request->fields, &fields);
-    const int result = ph_delivery_replace_content(delivery, ph_buf_view(&fields),
-                                                   request->has_new_body ? request->new_body : NULL, err);
-    ph_buf_fini(&fields);
-    return result;
+    return ph_delivery_replace_content(delivery, ph_buf_view(&fields),
+                                       request->has_new_body ? request->new_body : NULL, err);
 }
 
 static int change_envelope(const struct ph_milter_change *change, struct ph_delivery *delivery,

@@ -12,6 +12,7 @@
  * Everything else is decided as if it did not exist: the blocks of the domain and the site, sender checks, and spam forwarding.
  */
 #include "account/address.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/intake/from.h"
 #include "delivery/intake/intake.h"
@@ -152,11 +153,10 @@ static struct decision best_of(const struct ph_delivery *delivery, struct ph_byt
                                bool only_allow, enum ph_rule_author last_author)
 {
     struct decision best = {0};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     const bool is_verified[] = {[CLIENT] = true,
                                 [SENDER] = is_early || delivery->verdict.is_sender_verified,
                                 [AUTHOR] = delivery->verdict.is_author_verified};
-    ph_arena_init(&arena, 0);
     for (const struct ph_access_match *match = delivery->matches; match != NULL; match = match->next) {
         const struct ph_rule rule =
             ph_rule_find(delivery->shared->options.accounts, PH_RULE_SENDER, match->subject, scope, &arena);
@@ -170,7 +170,6 @@ static struct decision best_of(const struct ph_delivery *delivery, struct ph_byt
             best = one;
         }
     }
-    ph_arena_fini(&arena);
     return best;
 }
 

@@ -6,6 +6,7 @@
 #include "delivery/intake/auth_results.h"
 
 #include "account/address.h"
+#include "base/local.h"
 #include "delivery/delivery-private.h"
 #include "mime/encoded_word.h"
 
@@ -26,12 +27,9 @@ static bool is_same_name(struct ph_bytes name, const char *authserv_id)
     if (name.len == 0 || ph_bytes_ieq(name, ours)) {
         return name.len > 0;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool is_same = ph_domain_canonical(name, &arena, &name, NULL) == PH_OK &&
-                         ph_domain_canonical(ours, &arena, &ours, NULL) == PH_OK && ph_bytes_eq(name, ours);
-    ph_arena_fini(&arena);
-    return is_same;
+    PH_LOCAL_ARENA(arena);
+    return ph_domain_canonical(name, &arena, &name, NULL) == PH_OK &&
+           ph_domain_canonical(ours, &arena, &ours, NULL) == PH_OK && ph_bytes_eq(name, ours);
 }
 
 /* Compares both the first word of VALUE and all words before the semicolon joined, as in "mx(comment).example.org". */
@@ -75,12 +73,9 @@ static bool is_forged(struct ph_bytes field, const char *authserv_id)
         return false;
     }
     const struct ph_bytes value = ph_bytes_from(field, at + 1);
-    struct ph_buf decoded = PH_BUF(DECODED_GROWTH * field.len);
+    PH_LOCAL_BUF(decoded, DECODED_GROWTH * field.len);
     ph_encoded_words_decode(value, &decoded);
-    const bool is_ours =
-        starts_with_name(value, authserv_id) || starts_with_name(ph_buf_view(&decoded), authserv_id);
-    ph_buf_fini(&decoded);
-    return is_ours;
+    return starts_with_name(value, authserv_id) || starts_with_name(ph_buf_view(&decoded), authserv_id);
 }
 
 /* Returns the length of the first field of TEXT, with its continuation lines. */
@@ -133,13 +128,12 @@ unsigned ph_delivery_strip_auth_results(struct ph_delivery *delivery)
         delivery->failure = PH_EUNAVAILABLE;
         return 0;
     }
-    struct ph_buf kept = PH_BUF(fields.len);
+    PH_LOCAL_BUF(kept, fields.len);
     const unsigned count = ph_auth_results_strip(fields, authserv_id, &kept);
     /* A message without a header gets an empty one. Otherwise its first lines would continue our trace fields. */
     if (count > 0 || delivery->is_all_body) {
         const int result = ph_delivery_replace_content(delivery, ph_buf_view(&kept), NULL, NULL);
         (void)result; /* the delivery keeps it */
     }
-    ph_buf_fini(&kept);
     return count;
 }

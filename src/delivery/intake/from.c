@@ -6,6 +6,7 @@
 #include "delivery/intake/from.h"
 
 #include "account/address.h"
+#include "base/local.h"
 #include "base/utf8.h"
 #include "mime/encoded_word.h"
 #include "mime/header.h"
@@ -163,12 +164,10 @@ static int check_fields(struct check *check, struct ph_bytes header)
 
 static int check_normalized(struct check *check, struct ph_bytes header, bool folds)
 {
-    struct ph_buf normalized = PH_BUF(ph_line_normalize_room(header.len));
+    PH_LOCAL_BUF(normalized, ph_line_normalize_room(header.len));
     struct ph_line_normalizer normalizer = {.folds = folds};
     ph_line_normalize(&normalizer, header, true, &normalized);
-    const int result = check_fields(check, ph_buf_view(&normalized));
-    ph_buf_fini(&normalized);
-    return result;
+    return check_fields(check, ph_buf_view(&normalized));
 }
 
 int ph_from_check(struct ph_bytes header, const struct ph_from_rules *rules, struct ph_arena *arena)
@@ -180,10 +179,9 @@ int ph_from_check(struct ph_bytes header, const struct ph_from_rules *rules, str
     if (lines.has_bare_newline && ph_bytes_find(header, '\r') < header.len) {
         return PH_EDENIED;
     }
-    const int result =
-        lines.has_bare_newline ? check_normalized(&check, header, false) : check_fields(&check, header);
+    PH_TRY(lines.has_bare_newline ? check_normalized(&check, header, false) : check_fields(&check, header));
     /* The queued copy is folded, which can split an address into another one. */
     const bool may_be_folded =
         lines.has_long_line || (lines.has_bare_newline && header.len > PH_LINE_BYTES_MAX);
-    return result == PH_OK && may_be_folded ? check_normalized(&folded, header, true) : result;
+    return may_be_folded ? check_normalized(&folded, header, true) : PH_OK;
 }

@@ -3,6 +3,7 @@
 #include "delivery/intake/intake.h"
 
 #include "account/domain_settings.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/filter/spam_header.h"
 #include "delivery/intake/from.h"
@@ -57,20 +58,19 @@ unsigned ph_delivery_prefetch_window(const struct ph_delivery *delivery, unsigne
 int ph_intake_refresh(struct ph_delivery *delivery)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
-    int result = PH_OK;
     if (!ph_delivery_is_older(delivery, USER_AGE_MAX_US)) {
         return PH_OK;
     }
-    for (unsigned i = 0; i < delivery->targets.count && result == PH_OK; i++) {
+    for (unsigned i = 0; i < delivery->targets.count; i++) {
         struct ph_bytes users[PH_ACCOUNTS_PREFETCH_MAX];
         ph_accounts_prefetch(options->accounts, users, ph_delivery_prefetch_window(delivery, i, users));
-        result = ph_user_check(options->accounts, delivery->targets.list[i].target.user, &delivery->error);
+        PH_TRY(ph_user_check(options->accounts, delivery->targets.list[i].target.user, &delivery->error));
     }
-    if (result == PH_OK && ph_delivery_is_older(delivery, PH_ID_AGE_MAX_US)) {
+    if (ph_delivery_is_older(delivery, PH_ID_AGE_MAX_US)) {
         delivery->id = ph_uuid_gen_next(options->ids);
         ph_uuid_format(&delivery->id, delivery->id_text);
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- The header ---- */
@@ -178,12 +178,9 @@ static int remove_fields(struct ph_delivery *delivery)
 int ph_intake_accept_header(struct ph_delivery *delivery)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
-    int result = read_header(delivery);
-    result = result == PH_OK ? check_author(delivery) : result;
-    result = result == PH_OK ? remove_fields(delivery) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(read_header(delivery));
+    PH_TRY(check_author(delivery));
+    PH_TRY(remove_fields(delivery));
     ph_intake_identify(delivery, delivery->header);
     if (delivery->origin.by.message_id == NULL && ph_delivery_has(delivery, PH_ORIGIN_COMPLETED)) {
         delivery->origin.by.message_id =

@@ -2,6 +2,7 @@
 #include "delivery/language/choice.h"
 
 #include "account/address.h"
+#include "base/local.h"
 #include "delivery/delivery-private.h"
 #include "delivery/policy/policy.h"
 
@@ -54,14 +55,12 @@ struct ph_wording ph_wording_for(struct ph_deliveries *deliveries, struct ph_byt
     struct ph_accounts *accounts = deliveries->options.accounts;
     struct ph_wording wording;
     struct ph_bytes tag = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     if (ph_rules_exist(accounts, PH_RULE_SETTING)) {
         tag = language_of(deliveries, reader, &arena);
         tag = tag.len > 0 ? tag : language_of(deliveries, writer, &arena);
         tag = tag.len > 0 ? tag : setting_of(accounts, PH_BYTES(PH_RULE_SITE), &arena);
     }
     (void)ph_catalogs_find(deliveries->catalogs, tag, &wording);
-    ph_arena_fini(&arena);
     return wording;
 }

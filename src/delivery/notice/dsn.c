@@ -5,6 +5,7 @@
  */
 #include "delivery/notice/dsn.h"
 
+#include "base/local.h"
 #include "base/rfc3339.h"
 #include "base/text/idna.h"
 #include "base/utf8.h"
@@ -225,8 +226,7 @@ static const char *report_type(const struct writer *writer)
 /* Lets a mail client show the DSN in the thread of the original. */
 static void put_references(const struct writer *writer)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_original original;
     ph_original_read(header_of(writer->returned, true), &arena, &original);
     if (original.message_id.len == 0 && writer->dsn->message->origin.message_id != NULL) {
@@ -240,7 +240,6 @@ static void put_references(const struct writer *writer)
         put_bytes(writer, original.message_id);
         ph_buf_str(writer->out, "\r\n");
     }
-    ph_arena_fini(&arena);
 }
 
 static void put_header(const struct writer *writer)
@@ -321,10 +320,9 @@ static void explain_entry(const struct writer *writer, const struct ph_dsn_entry
         put_said(writer, "    ", meaning, NULL, NULL);
     }
     if (result.is_remote_reply && result.remote_host[0] != '\0') {
-        struct ph_buf host = PH_BUF(TEXT_BYTES_MAX + 1);
+        PH_LOCAL_BUF(host, TEXT_BYTES_MAX + 1);
         put_text(&(struct writer){.out = &host, .is_utf8 = writer->is_utf8}, result.remote_host);
         put_said(writer, "    ", PH_TEXT("The server {{host}} replied:"), "host", ph_buf_cstr(&host));
-        ph_buf_fini(&host);
     }
     if (result.reply[0] != '\0') {
         ph_buf_str(writer->out, "   ");
@@ -341,11 +339,9 @@ static const char *said_date(const struct writer *writer, uint64_t unix_us)
         ph_rfc3339_format((int64_t)(unix_us / 1000), 0, digits);
         return ph_arena_printf(writer->arena, "%.10s %.5s UTC", digits, strchr(digits, 'T') + 1);
     }
-    struct ph_buf text = PH_BUF(LINE_COLUMNS);
+    PH_LOCAL_BUF(text, LINE_COLUMNS);
     ph_date_put(&text, unix_us);
-    const char *date = ph_arena_strdup(writer->arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return date;
+    return ph_arena_strdup(writer->arena, ph_buf_view(&text));
 }
 
 static void explain_action(const struct writer *writer, enum ph_dsn_action action)
@@ -391,14 +387,13 @@ static void explain(const struct writer *writer)
 /* A translation must not make the report need 8BITMIME. */
 static void put_explanation(const struct writer *writer)
 {
-    struct ph_buf text = PH_BUF(writer->out->max);
+    PH_LOCAL_BUF(text, writer->out->max);
     struct writer inner = *writer;
     inner.out = &text;
     explain(&inner);
     ph_buf_printf(writer->out, "\r\n--%s\r\n", writer->id);
     ph_notice_put_text(writer->out, ph_buf_view(&text));
     writer->out->has_overflowed = writer->out->has_overflowed || text.has_overflowed;
-    ph_buf_fini(&text);
 }
 
 /* The fields are in the order of RFC 3464 section 2.3. */
@@ -451,9 +446,8 @@ void ph_dsn_write(const struct ph_dsn *dsn, struct ph_buf *out)
 {
     static const char *const original_types[2][2] = {{"text/rfc822-headers", "message/rfc822"},
                                                      {"message/global-headers", "message/global"}};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct writer writer = {.dsn = dsn, .out = out, .arena = &arena};
-    ph_arena_init(&arena, 0);
     ph_uuid_format(&dsn->id, writer.id);
     choose_form(&writer);
     put_header(&writer);
@@ -464,5 +458,4 @@ void ph_dsn_write(const struct ph_dsn *dsn, struct ph_buf *out)
         ph_buf_bytes(out, writer.returned);
     }
     ph_buf_printf(out, "\r\n--%s--\r\n", writer.id);
-    ph_arena_fini(&arena);
 }

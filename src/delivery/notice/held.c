@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The notice that tells the postmaster of held mail. A stolen account or a wave of viruses causes one an hour, not one for each message. */
 #include "base/hash.h"
+#include "base/local.h"
 #include "delivery/notice/notice.h"
 #include "delivery/policy/policy.h"
 
@@ -22,12 +23,10 @@ static bool is_due(struct ph_deliveries *deliveries, const struct ph_queue_messa
 
 static bool is_wanted(const struct ph_deliveries *deliveries, struct ph_bytes user)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const bool is_off =
         ph_bytes_eq(ph_policy_get(deliveries->options.accounts, PH_SETTING_HOLD_NOTICE, user, user, &arena),
                     PH_BYTES("off"));
-    ph_arena_fini(&arena);
     return !is_off;
 }
 

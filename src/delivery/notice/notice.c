@@ -5,6 +5,7 @@
 
 #include "account/address.h"
 #include "auth/auth.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/text/idna.h"
 #include "base/utf8.h"
@@ -32,7 +33,7 @@ static struct ph_buf decoded(struct ph_bytes text)
 
 static void put_display_name(struct ph_buf *out, struct ph_bytes encoded)
 {
-    struct ph_buf text = decoded(encoded);
+    PH_LOCAL(ph_buf_fini) struct ph_buf text = decoded(encoded);
     const struct ph_bytes name = ph_buf_view(&text);
     if (!ph_header_text_is_plain(name) || name.len > NAME_BYTES_MAX) {
         ph_header_put_encoded(out, name);
@@ -45,7 +46,6 @@ static void put_display_name(struct ph_buf *out, struct ph_bytes encoded)
         ph_buf_byte(out, '"');
     }
     ph_buf_byte(out, ' ');
-    ph_buf_fini(&text);
 }
 
 void ph_notice_put_author(struct ph_buf *out, struct ph_bytes name, struct ph_bytes address)
@@ -62,8 +62,7 @@ void ph_notice_put_author(struct ph_buf *out, struct ph_bytes name, struct ph_by
 void ph_notice_put_daemon(struct ph_buf *out, const struct ph_wording *wording, const char *domain)
 {
     static const char english[] = PH_TEXT("Mail Delivery System");
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *name = ph_say(wording, &arena, english, NULL);
     const char *address = ph_arena_printf(&arena, "MAILER-DAEMON@%s", domain);
     if (strcmp(name, english) == 0) {
@@ -71,7 +70,6 @@ void ph_notice_put_daemon(struct ph_buf *out, const struct ph_wording *wording, 
     } else {
         ph_notice_put_author(out, ph_bytes_str(name), ph_bytes_str(address));
     }
-    ph_arena_fini(&arena);
 }
 
 /* What a script writes passes the check of a submission. A part that fails is left out. */
@@ -121,7 +119,7 @@ static struct ph_buf normalized(struct ph_bytes text)
 
 void ph_notice_put_text(struct ph_buf *out, struct ph_bytes text)
 {
-    struct ph_buf lines = normalized(text);
+    PH_LOCAL(ph_buf_fini) struct ph_buf lines = normalized(text);
     struct ph_line_scan scan = {0};
     if (lines.len > 0) {
         ph_line_scan_feed(&scan, ph_buf_view(&lines));
@@ -132,12 +130,11 @@ void ph_notice_put_text(struct ph_buf *out, struct ph_bytes text)
         ph_buf_str(out, "Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 7bit\r\n\r\n");
         ph_buf_bytes(out, ph_buf_view(&lines));
     }
-    ph_buf_fini(&lines);
 }
 
 void ph_notice_put_entity(struct ph_buf *out, struct ph_bytes entity)
 {
-    struct ph_buf lines = normalized(entity);
+    PH_LOCAL(ph_buf_fini) struct ph_buf lines = normalized(entity);
     struct ph_bytes body = ph_buf_view(&lines);
     struct ph_bytes rest = body;
     struct ph_header_field field;
@@ -149,16 +146,14 @@ void ph_notice_put_entity(struct ph_buf *out, struct ph_bytes entity)
     }
     ph_buf_str(out, ph_bytes_starts(body, PH_BYTES("\r\n")) ? "" : "\r\n");
     ph_buf_bytes(out, body);
-    ph_buf_fini(&lines);
 }
 
 void ph_notice_put_subject(struct ph_buf *out, struct ph_bytes text)
 {
-    struct ph_buf subject = decoded(text);
+    PH_LOCAL(ph_buf_fini) struct ph_buf subject = decoded(text);
     ph_buf_str(out, "Subject: ");
     ph_header_put_text(out, ph_buf_view(&subject), sizeof "Subject: " - 1);
     ph_buf_str(out, "\r\n");
-    ph_buf_fini(&subject);
 }
 
 /* ---- Sending ---- */
@@ -280,9 +275,9 @@ static int check_recipient(struct ph_delivery *delivery, struct ph_bytes user, s
 {
     struct ph_resolved resolved;
     enum ph_forwarding decision = PH_FORWARDING_ALLOWED;
-    const int result = ph_delivery_resolve_for_user(delivery, address, &resolved);
-    if (result != PH_OK || user.len == 0) {
-        return result;
+    PH_TRY(ph_delivery_resolve_for_user(delivery, address, &resolved));
+    if (user.len == 0) {
+        return PH_OK;
     }
     if (resolved.direct.len > 0) {
         decision = ph_forwarding_decide(delivery, user, user, resolved.direct, true);

@@ -2,6 +2,7 @@
 #include "delivery/notice/quota_text.h"
 
 #include "account/address.h"
+#include "base/local.h"
 #include "base/text/idna.h"
 #include "base/utf8.h"
 #include "delivery/header_text.h"
@@ -44,11 +45,9 @@ static void put_amount(struct ph_buf *out, const struct ph_quota_letter *letter,
     struct ph_quota by_size = *quota;
     by_size.max[PH_QUOTA_MESSAGES] = PH_QUOTA_UNLIMITED;
     if (ph_quota_percent(&by_size) == ph_quota_percent(quota)) {
-        struct ph_arena arena;
-        ph_arena_init(&arena, 0);
+        PH_LOCAL_ARENA(arena);
         ph_buf_str(out, size_text(&letter->wording, &arena,
                                   is_limit ? quota->max[PH_QUOTA_OCTETS] : quota->usage.octets));
-        ph_arena_fini(&arena);
     } else {
         ph_buf_u64(out, is_limit ? quota->max[PH_QUOTA_MESSAGES] : quota->usage.messages);
     }
@@ -119,14 +118,14 @@ static int check_placeholders(struct ph_bytes text, struct ph_error *err)
 
 int ph_quota_template_check_subject(struct ph_bytes subject, struct ph_error *err)
 {
-    const int result = check_length(subject, PH_QUOTA_FIELD_BYTES_MAX, err);
-    return result == PH_OK ? check_placeholders(subject, err) : result;
+    PH_TRY(check_length(subject, PH_QUOTA_FIELD_BYTES_MAX, err));
+    return check_placeholders(subject, err);
 }
 
 int ph_quota_template_check_text(struct ph_bytes text, struct ph_error *err)
 {
-    const int result = check_length(text, PH_QUOTA_TEXT_BYTES_MAX, err);
-    return result == PH_OK ? check_placeholders(text, err) : result;
+    PH_TRY(check_length(text, PH_QUOTA_TEXT_BYTES_MAX, err));
+    return check_placeholders(text, err);
 }
 
 /* Returns false unless FROM is exactly one address, with an optional name. A client without UTF-8 must be able to reply to it. */
@@ -148,19 +147,17 @@ static bool parse_from(struct ph_bytes from, struct ph_arena *arena, struct ph_b
 
 int ph_quota_template_check_from(struct ph_bytes from, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes name;
     struct ph_bytes address;
-    int result = check_length(from, PH_QUOTA_FIELD_BYTES_MAX, err);
-    ph_arena_init(&arena, 0);
-    if (result == PH_OK && !parse_from(from, &arena, &name, &address)) {
-        result =
-            ph_fail(err, PH_EINVALID,
-                    "expected one ASCII address with an optional name, such as Help desk <help@example.org>; "
-                    "put a name with punctuation in double quotes");
+    PH_TRY(check_length(from, PH_QUOTA_FIELD_BYTES_MAX, err));
+    if (!parse_from(from, &arena, &name, &address)) {
+        return ph_fail(
+            err, PH_EINVALID,
+            "expected one ASCII address with an optional name, such as Help desk <help@example.org>; "
+            "put a name with punctuation in double quotes");
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* ---- The message ---- */
@@ -218,9 +215,8 @@ static void put_built_in_text(struct ph_buf *out, const struct ph_quota_letter *
 void ph_quota_letter_put(struct ph_buf *out, const struct ph_quota_template *template,
                          const struct ph_quota_letter *letter)
 {
-    struct ph_buf filled = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_BUF(filled, SIZE_MAX);
+    PH_LOCAL_ARENA(arena);
     put_from(out, template->from, letter, &arena);
     ph_buf_str(out, "To: <");
     ph_idna_put_address(out, letter->user);
@@ -242,6 +238,4 @@ void ph_quota_letter_put(struct ph_buf *out, const struct ph_quota_template *tem
         put_built_in_text(&filled, letter, &arena);
     }
     ph_notice_put_text(out, ph_buf_view(&filled));
-    ph_buf_fini(&filled);
-    ph_arena_fini(&arena);
 }

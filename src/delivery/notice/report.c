@@ -6,6 +6,7 @@
  * A report for a local address is queued as it was named, and delivered when it is resumed. The scripts of its reader thus cannot delay
  * or fail the message that it is about.
  */
+#include "base/local.h"
 #include "base/text/idna.h"
 #include "delivery/filing/filing.h"
 #include "delivery/language/choice.h"
@@ -170,13 +171,11 @@ static int join(struct ph_delivery *delivery, struct ph_notice *notice)
 
 int ph_reports_join(struct ph_delivery *delivery)
 {
-    int result = PH_OK;
     if (delivery->is_dry_run || !ph_deliveries_can_send(delivery->shared)) {
         return PH_OK;
     }
-    for (struct ph_notice *notice = delivery->notices; result == PH_OK && notice != NULL;
-         notice = notice->next) {
-        result = notice->origin.entry == PH_ENTRY_REPORT ? join(delivery, notice) : PH_OK;
+    for (struct ph_notice *notice = delivery->notices; notice != NULL; notice = notice->next) {
+        PH_TRY(notice->origin.entry == PH_ENTRY_REPORT ? join(delivery, notice) : PH_OK);
     }
-    return result;
+    return PH_OK;
 }

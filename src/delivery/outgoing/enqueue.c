@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "account/address.h"
+#include "base/local.h"
 #include "base/utf8.h"
 #include "delivery/notice/notice.h"
 #include "delivery/outgoing/owner.h"
@@ -130,8 +131,8 @@ int ph_enqueue_message(struct ph_delivery *delivery, struct ph_queue_message *me
     if (delivery->is_dry_run) {
         return PH_OK;
     }
-    const int result = link_held_copy(delivery, message);
-    return result == PH_OK ? ph_queue_add(queue, delivery->plan, message, content, &delivery->error) : result;
+    PH_TRY(link_held_copy(delivery, message));
+    return ph_queue_add(queue, delivery->plan, message, content, &delivery->error);
 }
 
 int ph_enqueue_undeliverable(struct ph_deliveries *deliveries, struct ph_plan *plan,
@@ -191,9 +192,9 @@ int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_bytes owner, enum 
     if (use == PH_SENDER_KEPT || delivery->sender.len == 0 || (use == PH_SENDER_DIRECT && is_proven)) {
         return PH_OK;
     }
-    const int result = is_sender_local(delivery, &is_local);
-    if (result != PH_OK || (is_local ? is_proven : use == PH_SENDER_DIRECT)) {
-        return result;
+    PH_TRY(is_sender_local(delivery, &is_local));
+    if (is_local ? is_proven : use == PH_SENDER_DIRECT) {
+        return PH_OK;
     }
     const struct ph_srs_key key = ph_sending_key(delivery->shared);
     struct ph_bytes rewritten;
@@ -333,9 +334,9 @@ int ph_enqueue(struct ph_delivery *delivery)
     list_recipients(delivery, ROUTED, &routed);
     routed.sender_use = PH_SENDER_KEPT;
     routed.envelope.marks |= PH_QUEUE_ROUTED;
-    int result = is_postponed ? PH_OK : admit_own(delivery, &outside);
-    result = result == PH_OK ? ph_owner_enqueue(delivery, &outside) : result;
-    return result == PH_OK ? ph_owner_enqueue(delivery, &routed) : result;
+    PH_TRY(is_postponed ? PH_OK : admit_own(delivery, &outside));
+    PH_TRY(ph_owner_enqueue(delivery, &outside));
+    return ph_owner_enqueue(delivery, &routed);
 }
 
 /* ---- After the plan ---- */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rules for mail that leaves without a person sending it: by a forward, an alias, a redirect or a notification. */
 #include "account/directory/directory.h"
+#include "base/local.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/intake/intake.h"
 #include "delivery/outgoing/owner.h"
@@ -92,10 +93,7 @@ static int apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient *
         if (decision == PH_FORWARDING_ALLOWED) {
             recipient->remotes[kept++] = link;
             bool is_over_limit = false;
-            const int result = check_limit(delivery, &link, &is_over_limit);
-            if (result != PH_OK) {
-                return result;
-            }
+            PH_TRY(check_limit(delivery, &link, &is_over_limit));
             if (!is_over_limit) {
                 continue;
             }

@@ -7,6 +7,7 @@
 
 #include "account/customers.h"
 #include "account/domain_settings.h"
+#include "base/local.h"
 #include "base/problems.h"
 #include "delivery/policy/rules.h"
 #include "queue/queue.h"
@@ -43,8 +44,7 @@ bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes o
 
 static void report_used_share(const struct ph_deliveries_options *options, struct ph_bytes owner)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *name = ph_arena_strdup(&arena, owner);
     const char *text = ph_arena_printf(
         &arena,
@@ -53,7 +53,6 @@ static void report_used_share(const struct ph_deliveries_options *options, struc
     ph_problem_raise(options->log, &(struct ph_problem){PH_PROBLEM_QUEUE_SHARE, text, name,
                                                         ph_arena_strdup(&arena, ph_domain_of(owner)),
                                                         .bytes = options->sending.owner_bytes});
-    ph_arena_fini(&arena);
 }
 
 bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes owner)
@@ -234,8 +233,8 @@ static int add_envelope(const struct grouping *grouping, struct envelope *envelo
     delivery->outgoing.has_used_id = delivery->outgoing.has_used_id || takes_id;
     message->id = takes_id ? delivery->id : ph_uuid_gen_next(delivery->shared->options.ids);
     message->origin.owner = ph_arena_strdup(&delivery->arena, envelope->owner);
-    const int result = ph_enqueue_sender(delivery, envelope->owner, use, &message->sender);
-    return result == PH_OK ? ph_enqueue_message(delivery, message, copies->content, envelope->about) : result;
+    PH_TRY(ph_enqueue_sender(delivery, envelope->owner, use, &message->sender));
+    return ph_enqueue_message(delivery, message, copies->content, envelope->about);
 }
 
 int ph_owner_enqueue(struct ph_delivery *delivery, const struct ph_owned_copies *copies)

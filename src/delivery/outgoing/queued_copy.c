@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/text/idna.h"
 #include "base/utf8.h"
@@ -32,16 +33,13 @@ static int read_piece(struct ph_spool *spool, uint64_t offset, uint8_t space[PIE
 
 static int scan(struct ph_delivery *delivery, uint8_t space[PIECE_BYTES], struct ph_line_scan *out_scan)
 {
-    int result = PH_OK;
     *out_scan = (struct ph_line_scan){0};
-    for (uint64_t offset = 0; result == PH_OK && offset < delivery->spool.size; offset += PIECE_BYTES) {
+    for (uint64_t offset = 0; offset < delivery->spool.size; offset += PIECE_BYTES) {
         struct ph_bytes piece;
-        result = read_piece(&delivery->spool, offset, space, &piece, &delivery->error);
-        if (result == PH_OK) {
-            ph_line_scan_feed(out_scan, piece);
-        }
+        PH_TRY(read_piece(&delivery->spool, offset, space, &piece, &delivery->error));
+        ph_line_scan_feed(out_scan, piece);
     }
-    return result;
+    return PH_OK;
 }
 
 static bool has_field(struct ph_bytes fields, const char *name)
@@ -79,25 +77,21 @@ static int normalize(struct ph_delivery *delivery, bool folds, uint8_t space[PIE
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     struct ph_spool *normalized = ph_alloc(sizeof *normalized);
-    struct ph_buf text = PH_BUF(ph_line_normalize_room(PIECE_BYTES));
+    PH_LOCAL_BUF(text, ph_line_normalize_room(PIECE_BYTES));
     struct ph_line_normalizer normalizer = {.folds = folds};
-    int result = PH_OK;
     *out_end = (struct ph_header_end){0};
     ph_spool_init(normalized, options->spool_directory, options->memory_max_bytes,
                   2 * delivery->spool.size + 2);
     delivery->outgoing.normalized = normalized;
-    for (uint64_t offset = 0; result == PH_OK && offset < delivery->spool.size; offset += PIECE_BYTES) {
+    for (uint64_t offset = 0; offset < delivery->spool.size; offset += PIECE_BYTES) {
         struct ph_bytes piece;
-        result = read_piece(&delivery->spool, offset, space, &piece, &delivery->error);
-        if (result == PH_OK) {
-            ph_buf_clear(&text);
-            ph_line_normalize(&normalizer, piece, offset + piece.len == delivery->spool.size, &text);
-            ph_header_end_feed(out_end, ph_buf_view(&text));
-            result = ph_spool_write(normalized, ph_buf_view(&text), &delivery->error);
-        }
+        PH_TRY(read_piece(&delivery->spool, offset, space, &piece, &delivery->error));
+        ph_buf_clear(&text);
+        ph_line_normalize(&normalizer, piece, offset + piece.len == delivery->spool.size, &text);
+        ph_header_end_feed(out_end, ph_buf_view(&text));
+        PH_TRY(ph_spool_write(normalized, ph_buf_view(&text), &delivery->error));
     }
-    ph_buf_fini(&text);
-    return result;
+    return PH_OK;
 }
 
 /* Chooses the spool that has CRLF line endings, and reads the header from it. */
@@ -201,24 +195,20 @@ static int build(struct ph_delivery *delivery)
     struct ph_spool *spool;
     struct ph_bytes header;
     struct ph_bytes fields;
-    int result = open_content(delivery, &spool, &header);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(open_content(delivery, &spool, &header));
     const size_t body = find_fields(header, &fields);
     ph_remotes_mark_loops(delivery, fields);
-    struct ph_buf text = PH_BUF(fields.len + delivery->trace_fields.len + PH_TRACE_BYTES_MAX +
-                                (size_t)delivery->recipient_count * LOOP_FIELD_BYTES);
+    PH_LOCAL_BUF(text, fields.len + delivery->trace_fields.len + PH_TRACE_BYTES_MAX +
+                           (size_t)delivery->recipient_count * LOOP_FIELD_BYTES);
     put_header(&text, delivery, fields);
     const struct ph_bytes prefix = ph_arena_bytes(&delivery->arena, ph_buf_view(&text));
     outgoing->sign.content = (struct ph_blob_content){prefix, spool, body, spool->size - body};
     outgoing->has_utf8_header = !ph_utf8_is_ascii(prefix);
     outgoing->is_8bit = outgoing->is_8bit || outgoing->has_utf8_header;
     if (text.has_overflowed) {
-        result = ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large");
+        return ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large");
     }
-    ph_buf_fini(&text);
-    return result;
+    return PH_OK;
 }
 
 static void on_signed(struct ph_sign_request *request, int result, struct ph_bytes fields)

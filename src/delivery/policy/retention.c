@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/policy/retention.h"
 
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/uses.h"
@@ -170,12 +171,9 @@ unsigned ph_retention_inbox_days(struct ph_accounts *accounts, struct ph_bytes u
     if (!ph_rules_exist(accounts, PH_RULE_RETENTION)) {
         return 0;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_mailbox_level inbox = {.name = PH_BYTES("INBOX")};
-    const unsigned days = ph_retention_days(ph_retention_find(accounts, user, &inbox, NULL, &arena));
-    ph_arena_fini(&arena);
-    return days;
+    return ph_retention_days(ph_retention_find(accounts, user, &inbox, NULL, &arena));
 }
 
 /* The cache holds the mark of the states plus one, then VARIES, then the days. */
@@ -187,8 +185,7 @@ static uint64_t survey_inboxes(struct ph_accounts *accounts)
     const struct ph_rule *of_site = NULL;
     const struct ph_rule *shortest = NULL;
     bool varies = false;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     for (const struct ph_rule *rule = ph_rules_of(accounts, PH_RULE_RETENTION, PH_BYTES(""), &arena);
          rule != NULL; rule = rule->next) {
         if (ph_bytes_eq(rule->subject, PH_BYTES(PH_RULE_SITE))) {
@@ -199,7 +196,6 @@ static uint64_t survey_inboxes(struct ph_accounts *accounts)
         }
     }
     const unsigned days = ph_retention_days(keeps_longer(shortest, of_site) ? of_site : shortest);
-    ph_arena_fini(&arena);
     return days > 0 && varies ? days | VARIES : days;
 }
 

@@ -4,6 +4,7 @@
 #include "account/identity.h"
 #include "account/mapping/groups.h"
 #include "account/user_name.h"
+#include "base/local.h"
 
 enum { PREFIX_BYTES = 2, MAPPED_BITS = 96 };
 
@@ -95,22 +96,15 @@ struct ph_rule ph_rule_find(struct ph_accounts *accounts, enum ph_account_state 
 int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
                 struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_authored authored = authored_of(kind, rule);
     const struct ph_rule old = ph_rule_find(accounts, kind, rule->subject, rule->key, &arena);
     const struct ph_bytes own_value = old.author == rule->author ? old.value : PH_BYTES("");
     const bool is_recorded = ph_author_is_recorded(&authored, rule->author);
-    int result = is_recorded ? ph_author_set(accounts, &authored, rule->author, own_value, err) : PH_OK;
-    if (result == PH_OK) {
-        result = ph_account_state_set(ph_accounts_states(accounts), kind,
-                                      join(rule->subject, '\t', rule->key, &arena), rule->value, err);
-    }
-    if (result == PH_OK && !is_recorded) {
-        result = ph_author_set(accounts, &authored, rule->author, own_value, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(is_recorded ? ph_author_set(accounts, &authored, rule->author, own_value, err) : PH_OK);
+    PH_TRY(ph_account_state_set(ph_accounts_states(accounts), kind,
+                                join(rule->subject, '\t', rule->key, &arena), rule->value, err));
+    return !is_recorded ? ph_author_set(accounts, &authored, rule->author, own_value, err) : PH_OK;
 }
 
 struct ph_bytes ph_rule_owner(enum ph_account_state kind, const struct ph_rule *rule)

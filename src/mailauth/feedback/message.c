@@ -5,6 +5,7 @@
  */
 #include "mailauth/feedback/message.h"
 
+#include "base/local.h"
 #include "base/utf8.h"
 #include "mailauth/feedback/unpack.h"
 #include "mailauth/names.h"
@@ -44,7 +45,7 @@ static struct claim claim_of_subject(struct ph_bytes fields, struct ph_arena *ar
 {
     static const char label[] = "Report Domain:";
     struct ph_bytes value = {0};
-    struct ph_buf subject = PH_BUF(FIELD_BYTES_MAX);
+    PH_LOCAL_BUF(subject, FIELD_BYTES_MAX);
     if (ph_header_find(fields, PH_BYTES("Subject"), &value)) {
         ph_encoded_words_decode(ph_bytes_first(value, FIELD_BYTES_MAX / 8), &subject);
     }
@@ -55,17 +56,14 @@ static struct claim claim_of_subject(struct ph_bytes fields, struct ph_arena *ar
         at += strspn(at, " \t{<");
         claim.domain = domain_in(ph_bytes_of(at, strcspn(at, " \t}>;,")), arena);
     }
-    ph_buf_fini(&subject);
     return claim;
 }
 
 static const char *file_name_of(const struct ph_part *part, struct ph_arena *arena)
 {
-    struct ph_buf name = PH_BUF(FIELD_BYTES_MAX);
+    PH_LOCAL_BUF(name, FIELD_BYTES_MAX);
     const bool has_name = ph_part_filename(part, &name) && !name.has_overflowed;
-    const char *text = has_name ? ph_feedback_text(ph_buf_view(&name), arena) : "";
-    ph_buf_fini(&name);
-    return text;
+    return has_name ? ph_feedback_text(ph_buf_view(&name), arena) : "";
 }
 
 /* A report is named reporter!domain!begin!end, with an optional id and an extension. */
@@ -110,11 +108,8 @@ static bool has_candidate(const struct ph_part *part, struct ph_arena *arena)
 
 bool ph_feedback_may_be_in(struct ph_bytes fields, const struct ph_part *root)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool may_be = claim_of_subject(fields, &arena).is_report || has_candidate(root, &arena);
-    ph_arena_fini(&arena);
-    return may_be;
+    PH_LOCAL_ARENA(arena);
+    return claim_of_subject(fields, &arena).is_report || has_candidate(root, &arena);
 }
 
 /* ---- Files ---- */
@@ -177,27 +172,23 @@ static int read_zip(struct reading *reading, struct ph_bytes archive, unsigned n
     struct ph_zip_file files[PH_ZIP_FILES_MAX];
     size_t count = 0;
     bool has_file = false;
-    int result = ph_zip_list(archive, files, &count, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_zip_list(archive, files, &count, err));
+    for (size_t i = 0; i < count; i++) {
         if (count > 1 &&
             (!has_report_extension(files[i].name) || ph_bytes_starts(files[i].name, PH_BYTES("__MACOSX/")))) {
             continue;
         }
         has_file = true;
         ph_buf_clear(content);
-        result = ph_zip_extract(&files[i], &reading->budget, content, err);
-        if (result == PH_OK) {
-            read_file(reading, ph_buf_view(content), nesting + 1);
-        }
+        PH_TRY(ph_zip_extract(&files[i], &reading->budget, content, err));
+        read_file(reading, ph_buf_view(content), nesting + 1);
     }
-    return result != PH_OK || has_file
-               ? result
-               : ph_fail(err, PH_ENOTFOUND, "the zip archive has no XML or JSON file");
+    return has_file ? PH_OK : ph_fail(err, PH_ENOTFOUND, "the zip archive has no XML or JSON file");
 }
 
 static void read_file(struct reading *reading, struct ph_bytes file, unsigned nesting)
 {
-    struct ph_buf content = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(content, SIZE_MAX);
     struct ph_error err = {0};
     int result = PH_OK;
     if (!ph_is_gzip(file) && !ph_is_zip(file)) {
@@ -215,7 +206,6 @@ static void read_file(struct reading *reading, struct ph_bytes file, unsigned ne
     if (result != PH_OK) {
         note_failure(reading, reading->claim.domain, &err);
     }
-    ph_buf_fini(&content);
 }
 
 /* ---- Parts ---- */
@@ -238,14 +228,13 @@ static void read_part(struct reading *reading, const struct ph_part *part, struc
     /* A text part under a report's Subject is usually the cover note, but it can be the report. */
     reading->claim = (struct claim){own.is_report || (subject.is_report && has_format),
                                     own.domain[0] != '\0' ? own.domain : subject.domain};
-    struct ph_buf file = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(file, SIZE_MAX);
     struct ph_transfer transfer;
     (void)ph_transfer_init(&transfer, part->encoding);
     ph_transfer_feed(&transfer, ph_bytes_first(ph_bytes_from(body, ph_part_offset(part)), part->octets),
                      &file);
     ph_transfer_finish(&transfer, &file);
     read_file(reading, ph_buf_view(&file), 0);
-    ph_buf_fini(&file);
 }
 
 void ph_feedback_read_message(struct ph_bytes message, const struct ph_feedback_visitor *visitor)

@@ -2,6 +2,7 @@
 /* Reads an SMTP TLS report (RFC 8460 section 4.4). Reporters omit many required members, so only those that a count needs are checked. */
 #include <jansson.h>
 
+#include "base/local.h"
 #include "base/rfc3339.h"
 #include "mailauth/feedback/report.h"
 
@@ -63,17 +64,16 @@ static int read_failures(struct ph_feedback *report, const json_t *details, stru
     if (details != NULL && !json_is_null(details) && !json_is_array(details)) {
         return ph_fail(err, PH_EINVALID, "failure-details is not an array");
     }
-    int result = PH_OK;
     policy->failure_count = json_array_size(details);
     policy->failures = ph_arena_alloc(&report->arena, (policy->failure_count + 1) * sizeof *policy->failures);
-    for (size_t i = 0; result == PH_OK && i < policy->failure_count; i++) {
+    for (size_t i = 0; i < policy->failure_count; i++) {
         const json_t *detail = json_array_get(details, i);
         const char *host = ph_feedback_name(text_of(report, detail, "receiving-mx-hostname"), &report->arena);
         policy->failures[i].type = text_of(report, detail, "result-type");
         policy->failures[i].mx_host = host[0] != '\0' ? host : text_of(report, detail, "receiving-ip");
-        result = read_count(detail, "failed-session-count", &policy->failures[i].sessions, err);
+        PH_TRY(read_count(detail, "failed-session-count", &policy->failures[i].sessions, err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int read_policy(struct ph_feedback *report, const json_t *entry, struct ph_error *err)
@@ -96,17 +96,11 @@ static int read_policy(struct ph_feedback *report, const json_t *entry, struct p
     if (json_object_get(summary, successful) == NULL && json_object_get(summary, failed) == NULL) {
         return ph_fail(err, PH_EINVALID, "a policy has no summary with session counts");
     }
-    int result = read_count(summary, successful, &policy.successful, err);
-    if (result == PH_OK) {
-        result = read_count(summary, failed, &policy.failed, err);
-    }
-    if (result == PH_OK) {
-        result = read_failures(report, json_object_get(entry, "failure-details"), &policy, err);
-    }
-    if (result == PH_OK) {
-        ph_array_push(&report->policies, policy);
-    }
-    return result;
+    PH_TRY(read_count(summary, successful, &policy.successful, err));
+    PH_TRY(read_count(summary, failed, &policy.failed, err));
+    PH_TRY(read_failures(report, json_object_get(entry, "failure-details"), &policy, err));
+    ph_array_push(&report->policies, policy);
+    return PH_OK;
 }
 
 static int read_report(struct ph_feedback *report, const json_t *root, struct ph_error *err)
@@ -123,14 +117,12 @@ static int read_report(struct ph_feedback *report, const json_t *root, struct ph
     if (!json_is_array(policies)) {
         return ph_fail(err, PH_EINVALID, "policies is missing or not an array");
     }
-    int result = read_time(report, root, "start-datetime", &report->begin, err);
-    if (result == PH_OK) {
-        result = read_time(report, root, "end-datetime", &report->end, err);
+    PH_TRY(read_time(report, root, "start-datetime", &report->begin, err));
+    PH_TRY(read_time(report, root, "end-datetime", &report->end, err));
+    for (size_t i = 0; i < json_array_size(policies); i++) {
+        PH_TRY(read_policy(report, json_array_get(policies, i), err));
     }
-    for (size_t i = 0; result == PH_OK && i < json_array_size(policies); i++) {
-        result = read_policy(report, json_array_get(policies, i), err);
-    }
-    return result;
+    return PH_OK;
 }
 
 static bool mentions(struct ph_bytes json, const char *text)

@@ -3,6 +3,7 @@
 #include "mailauth/feedback/totals.h"
 
 #include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/rfc3339.h"
 #include "mailauth/names.h"
@@ -175,17 +176,15 @@ static const char *our_domain(const struct ph_feedback_totals *totals, const str
 /* Some reporters reuse an id for other domains or periods. */
 static bool admit(struct ph_feedback_totals *totals, const struct ph_feedback *report, const char *domain)
 {
-    json_t *identity = json_pack("[i, s, s, s, I]", (int)report->kind, report->reporter, report->id, domain,
-                                 (json_int_t)report->begin);
-    char *key = json_dumps(identity, JSON_COMPACT);
+    json_auto_t *identity = json_pack("[i, s, s, s, I]", (int)report->kind, report->reporter, report->id,
+                                      domain, (json_int_t)report->begin);
+    PH_LOCAL_HEAP char *key = json_dumps(identity, JSON_COMPACT);
     const bool is_duplicate = json_object_get(totals->seen, key) != NULL;
     const bool is_admitted = !is_duplicate && has_space(totals, json_object_size(totals->seen), REPORTS_MAX);
     add(totals->result, "duplicates", is_duplicate ? 1 : 0);
     if (is_admitted) {
         json_object_set_new(totals->seen, key, json_true());
     }
-    free(key);
-    json_decref(identity);
     return is_admitted;
 }
 
@@ -249,7 +248,7 @@ static int by_failures(const void *a, const void *b)
 
 static json_t *sorted(json_t *list)
 {
-    struct ranked *rows = ph_alloc((json_object_size(list) + 1) * sizeof *rows);
+    PH_LOCAL_HEAP struct ranked *rows = ph_alloc((json_object_size(list) + 1) * sizeof *rows);
     size_t count = 0;
     const char *key;
     json_t *row;
@@ -263,7 +262,6 @@ static json_t *sorted(json_t *list)
     for (size_t i = 0; i < count; i++) {
         json_array_append(array, rows[i].row);
     }
-    free(rows);
     return array;
 }
 

@@ -2,6 +2,7 @@
 /* RFC 7208, sections 4 to 6. Recursion through `include` and `redirect` is bounded by the limit on DNS terms. */
 #include "mailauth/spf/evaluate.h"
 
+#include "base/local.h"
 #include "dns/rdata.h"
 #include "mailauth/names.h"
 #include "mailauth/spf/terms.h"
@@ -129,11 +130,10 @@ static bool answer_has_client(const struct run *run, const struct ph_dns_answer 
 /* Returns NULL after a DNS failure. */
 static struct ph_lookup *look_up_client(struct run *run)
 {
-    struct ph_buf name = PH_BUF(PH_DOMAIN_LEN_MAX);
+    PH_LOCAL_BUF(name, PH_DOMAIN_LEN_MAX);
     ph_domain_put_reversed_ip(&run->values->client, &name);
     ph_buf_str(&name, address_type(run) == PH_RR_A ? "in-addr.arpa" : "ip6.arpa");
     struct ph_lookup *lookup = ph_lookups_get(run->lookups, ph_buf_cstr(&name), PH_RR_PTR);
-    ph_buf_fini(&name);
     run->has_ignored_dns_failure |= ph_dns_is_failure(&lookup->answer);
     return ph_dns_is_failure(&lookup->answer) ? NULL : lookup;
 }
@@ -199,7 +199,7 @@ static const struct ph_spf_target *expand_target(struct run *run, const struct p
     if (target->is_expanded) {
         return target;
     }
-    struct ph_buf text = PH_BUF(EXPANSION_MAX);
+    PH_LOCAL_BUF(text, EXPANSION_MAX);
     expand(run, policy, target->spec, &text);
     struct ph_bytes name = ph_bytes_first(ph_buf_view(&text), text.has_overflowed ? 0 : text.len);
     if (name.len > 0 && name.ptr[name.len - 1] == '.') {
@@ -211,7 +211,6 @@ static const struct ph_spf_target *expand_target(struct run *run, const struct p
     target->is_expanded = run->lookups->missing == NULL;
     target->name = ph_arena_strdup(&run->lookups->arena, name);
     target->query = ph_domain_to_query(name, &run->lookups->arena);
-    ph_buf_fini(&text);
     return target;
 }
 
@@ -326,14 +325,13 @@ static struct policy *policy_of(struct run *run, struct ph_lookup *lookup, const
     struct ph_arena *arena = &run->lookups->arena;
     struct policy *policy = ph_arena_zalloc(arena, sizeof *policy);
     policy->domain = *domain;
-    struct ph_buf text = PH_BUF(PH_TXT_LEN_MAX);
+    PH_LOCAL_BUF(text, PH_TXT_LEN_MAX);
     for (unsigned i = 0; i < lookup->answer.record_count; i++) {
         if (ph_rdata_txt(lookup->answer.records[i], &text) && ph_spf_is_record(ph_buf_view(&text)) &&
             ++policy->record_count == 1) {
             ph_spf_parse(ph_arena_bytes(arena, ph_buf_view(&text)), arena, &policy->terms);
         }
     }
-    ph_buf_fini(&text);
     lookup->parsed = policy;
     return policy;
 }
@@ -392,17 +390,13 @@ static const char *explain(struct run *run, struct policy *policy)
         return "";
     }
     const struct ph_dns_answer *answer = &ph_lookups_get(run->lookups, name, PH_RR_TXT)->answer;
-    struct ph_buf text = PH_BUF(PH_TXT_LEN_MAX);
-    struct ph_buf expanded = PH_BUF(EXPANSION_MAX);
+    PH_LOCAL_BUF(text, PH_TXT_LEN_MAX);
+    PH_LOCAL_BUF(expanded, EXPANSION_MAX);
     if (answer->record_count == 1 && ph_rdata_txt(answer->records[0], &text) &&
         ph_spf_macro_is_valid(ph_buf_view(&text), PH_SPF_MACRO_EXPLANATION)) {
         expand(run, policy, ph_buf_view(&text), &expanded);
     }
-    const char *explanation =
-        ph_printable_copy(ph_buf_view(&expanded), PH_SPF_EXPLANATION_MAX, &run->lookups->arena);
-    ph_buf_fini(&text);
-    ph_buf_fini(&expanded);
-    return explanation;
+    return ph_printable_copy(ph_buf_view(&expanded), PH_SPF_EXPLANATION_MAX, &run->lookups->arena);
 }
 
 void ph_spf_evaluate(struct ph_lookups *lookups, const struct ph_spf_macro_values *values,

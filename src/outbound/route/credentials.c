@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/text/small_file.h"
 #include "http/uri.h"
@@ -148,7 +149,7 @@ static int read_setting(struct ph_bytes line, struct ph_bytes values[SETTINGS], 
 static int store_request(const struct ph_bytes values[SETTINGS], struct ph_credentials *out,
                          struct ph_error *err)
 {
-    struct ph_buf form = PH_BUF(sizeof out->password - 1);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf form = PH_BUF(sizeof out->password - 1);
     (void)ph_buf_reserve(&form, form.max);
     ph_buf_str(&form,
                values[REFRESH_TOKEN].len > 0 ? "grant_type=refresh_token" : "grant_type=client_credentials");
@@ -158,11 +159,10 @@ static int store_request(const struct ph_bytes values[SETTINGS], struct ph_crede
             ph_uri_encode(values[i], &form);
         }
     }
-    const int result = form.has_overflowed
-                           ? ph_fail(err, PH_EINVALID, "the token request is longer than %zu bytes", form.max)
-                           : store(values[USER], ph_buf_view(&form), out, err);
-    ph_buf_wipe(&form);
-    return result;
+    if (form.has_overflowed) {
+        return ph_fail(err, PH_EINVALID, "the token request is longer than %zu bytes", form.max);
+    }
+    return store(values[USER], ph_buf_view(&form), out, err);
 }
 
 int ph_credentials_parse_oauth(struct ph_bytes text, struct ph_credentials *out_credentials,
@@ -170,18 +170,18 @@ int ph_credentials_parse_oauth(struct ph_bytes text, struct ph_credentials *out_
 {
     struct ph_bytes values[SETTINGS] = {0};
     memset(out_credentials, 0, sizeof *out_credentials);
-    int result = check_text(&text, err);
-    for (struct ph_bytes line; result == PH_OK && (line = next_line(&text, true)).len > 0;) {
-        result = read_setting(line, values, err);
+    PH_TRY(check_text(&text, err));
+    for (struct ph_bytes line; (line = next_line(&text, true)).len > 0;) {
+        PH_TRY(read_setting(line, values, err));
     }
     /* A public client has a refresh token, but no secret. */
     const unsigned last_required = values[REFRESH_TOKEN].len > 0 ? CLIENT_ID : CLIENT_SECRET;
-    for (unsigned i = 0; result == PH_OK && i <= last_required; i++) {
+    for (unsigned i = 0; i <= last_required; i++) {
         if (values[i].len == 0) {
-            result = ph_fail(err, PH_EINVALID, "the line %s=VALUE is missing", setting_names[i]);
+            return ph_fail(err, PH_EINVALID, "the line %s=VALUE is missing", setting_names[i]);
         }
     }
-    return result == PH_OK ? store_request(values, out_credentials, err) : result;
+    return store_request(values, out_credentials, err);
 }
 
 /* ---- Files ---- */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "outbound/route/domain.h"
+#include "base/local.h"
 #include "base/text/idna.h"
 
 #include <stdlib.h>
@@ -30,11 +31,8 @@ bool ph_domain_to_ascii(struct ph_bytes text, char out[PH_HOST_NAME_MAX])
     if (text.len == 0 || text.len > UTF8_DOMAIN_MAX || ph_bytes_find(text, 0) < text.len) {
         return false;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool is_valid = ph_idna_to_ascii(text, &arena, &text, NULL) == PH_OK && copy_lowercase(text, out);
-    ph_arena_fini(&arena);
-    return is_valid;
+    PH_LOCAL_ARENA(arena);
+    return ph_idna_to_ascii(text, &arena, &text, NULL) == PH_OK && copy_lowercase(text, out);
 }
 
 bool ph_domain_pattern_parse(struct ph_bytes text, struct ph_domain_pattern *out_pattern)

@@ -7,6 +7,7 @@
 #include <sys/queue.h>
 
 #include "base/buf.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "http/client.h"
@@ -63,7 +64,7 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
 /* Returns the entry for CURLOPT_RESOLVE. The plus sign lets it expire from libcurl's cache. */
 static struct curl_slist *pin_addresses(const struct transfer *transfer)
 {
-    struct ph_buf entry = PH_BUF(2048);
+    PH_LOCAL_BUF(entry, 2048);
     ph_buf_printf(&entry, "+%s:443", transfer->host);
     for (unsigned i = 0; i < transfer->addresses.count; i++) {
         const struct ph_address *address = &transfer->addresses.list[i];
@@ -71,9 +72,7 @@ static struct curl_slist *pin_addresses(const struct transfer *transfer)
         ph_address_format_ip(address, ip);
         ph_buf_printf(&entry, ph_address_is_ipv4(address) ? "%c%s" : "%c[%s]", i == 0 ? ':' : ',', ip);
     }
-    struct curl_slist *list = curl_slist_append(NULL, ph_buf_cstr(&entry));
-    ph_buf_fini(&entry);
-    return list;
+    return curl_slist_append(NULL, ph_buf_cstr(&entry));
 }
 
 /* libcurl follows no redirect by default. */

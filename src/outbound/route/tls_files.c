@@ -5,6 +5,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "net/client.h"
 #include "net/tls.h"
@@ -32,10 +33,7 @@ static int use_certificate(struct ph_route_tls *tls, const struct ph_route_tls_f
 {
     const struct ph_tls_certificate source = {.certificate_path = files->certificate_file,
                                               .key_path = files->key_file};
-    const int result = ph_tls_use_certificate(tls->context, &source, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_tls_use_certificate(tls->context, &source, err));
     STACK_OF(X509) *chain = NULL;
     (void)SSL_CTX_get0_chain_certs(tls->context, (void *)&chain);
     add_to_digest(tls, 's', SSL_CTX_get0_certificate(tls->context));

@@ -57,19 +57,17 @@ static int describe_refusal(long status, const json_t *object, struct ph_error *
 int ph_token_response_parse(long status, struct ph_bytes body, struct ph_token *out_token,
                             struct ph_error *err)
 {
-    json_t *object = body.len > 0 && body.len <= PH_TOKEN_RESPONSE_MAX
-                         ? json_loadb((const char *)body.ptr, body.len, 0, NULL)
-                         : NULL;
+    json_auto_t *object = body.len > 0 && body.len <= PH_TOKEN_RESPONSE_MAX
+                              ? json_loadb((const char *)body.ptr, body.len, 0, NULL)
+                              : NULL;
     const struct ph_bytes token = ph_json_bytes(object, "access_token");
-    int result = PH_OK;
     *out_token = (struct ph_token){0};
     if (status != 200) {
-        result = describe_refusal(status, object, err);
+        return describe_refusal(status, object, err);
     } else if (!is_word(token, PH_TOKEN_MAX)) {
-        result = ph_fail(err, PH_EINVALID, "the response is not a JSON object with a valid access_token");
+        return ph_fail(err, PH_EINVALID, "the response is not a JSON object with a valid access_token");
     } else {
         *out_token = (struct ph_token){ph_bytes_dup(token), usable_seconds_of(object)};
     }
-    json_decref(object);
-    return result;
+    return PH_OK;
 }

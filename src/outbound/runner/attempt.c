@@ -4,6 +4,7 @@
  *
  * Recipients whose routes are known immediately are grouped across domains for a relay. A slow lookup delays only its own domain.
  */
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/trusted_date.h"
 #include "delivery/outgoing/sending.h"
@@ -93,9 +94,8 @@ static void on_route(void *ctx, struct ph_route *route, const struct ph_queue_re
 static void find_routes(struct ph_attempt *attempt, const unsigned *recipients, size_t count)
 {
     const char *sender = ph_queue_route_sender(attempt->message);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    struct target *targets = ph_alloc((count + 1) * sizeof *targets);
+    PH_LOCAL_ARENA(arena);
+    PH_LOCAL_HEAP struct target *targets = ph_alloc((count + 1) * sizeof *targets);
     for (size_t i = 0; i < count; i++) {
         targets[i] = target_of(attempt, recipients[i], &arena);
     }
@@ -113,8 +113,6 @@ static void find_routes(struct ph_attempt *attempt, const unsigned *recipients, 
                            on_route, batch);
         }
     }
-    free(targets);
-    ph_arena_fini(&arena);
 }
 
 void ph_attempt_route(struct ph_attempt *attempt, const unsigned *recipients, size_t count)
@@ -178,9 +176,8 @@ void ph_attempt_begin(struct ph_runner *runner, struct ph_queue_item *item)
     attempt->job.run = ph_attempt_deliver_local;
     if (!ph_delivery_needs_resuming(message) || !ph_runner_submit(runner, &attempt->job, attempt->is_fresh)) {
         size_t count;
-        unsigned *pending = ph_attempt_list_pending(attempt, &count);
+        PH_LOCAL_HEAP unsigned *pending = ph_attempt_list_pending(attempt, &count);
         ph_attempt_route(attempt, pending, count);
-        free(pending);
     }
 }
 
@@ -247,25 +244,22 @@ static bool find_action(const struct ph_attempt *attempt, unsigned recipient, bo
 static bool store_notice(struct ph_attempt *attempt, bool is_late)
 {
     const struct ph_queue_message *message = attempt->message;
-    PH_ARRAY(struct ph_dsn_entry) entries = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_dsn_entry) entries = {0};
     for (unsigned i = 0; i < message->recipient_count; i++) {
         enum ph_dsn_action action;
         if (find_action(attempt, i, is_late, &action) && ph_notice_is_wanted(message, i, action)) {
             ph_array_push(&entries, (struct ph_dsn_entry){i, action, &message->recipients[i].result});
         }
     }
-    const bool is_stored = entries.count == 0 || ph_notice_send(attempt, entries.items, entries.count);
-    ph_array_fini(&entries);
-    return is_stored;
+    return entries.count == 0 || ph_notice_send(attempt, entries.items, entries.count);
 }
 
 /* Makes the failures final, and finishes the attempt once that is durable. */
 static void record_failures(struct ph_attempt *attempt)
 {
     const struct ph_queue_message *message = attempt->message;
-    PH_ARRAY(struct ph_queue_outcome) outcomes = {0};
-    struct ph_arena arena; /* the queue replaces the texts that these outcomes repeat */
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_queue_outcome) outcomes = {0};
+    PH_LOCAL_ARENA(arena); /* the queue replaces the texts that these outcomes repeat */
     for (unsigned i = 0; i < message->recipient_count; i++) {
         enum ph_dsn_action action;
         if (!find_action(attempt, i, false, &action)) {
@@ -285,8 +279,6 @@ static void record_failures(struct ph_attempt *attempt)
     } else {
         on_failures_recorded(attempt, PH_OK);
     }
-    ph_array_fini(&outcomes);
-    ph_arena_fini(&arena);
 }
 
 /* A journal copy never bounces or expires. */

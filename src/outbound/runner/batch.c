@@ -6,6 +6,7 @@
  * first and recorded afterwards. A failure is recorded as pending with its reply, and attempt.c makes it final after
  * storing one DSN for the whole attempt.
  */
+#include "base/local.h"
 #include "base/mem.h"
 #include "outbound/runner/runner-private.h"
 
@@ -168,7 +169,7 @@ void ph_batch_record(struct ph_batch *batch, const struct ph_queue_outcome *outc
                      bool reports_success)
 {
     struct ph_attempt *attempt = batch->attempt;
-    struct ph_queue_outcome *stored = ph_alloc(count * sizeof *stored);
+    PH_LOCAL_HEAP struct ph_queue_outcome *stored = ph_alloc(count * sizeof *stored);
     bool has_success = false;
     for (size_t i = 0; i < count; i++) {
         stored[i] = outcomes[i];
@@ -184,13 +185,12 @@ void ph_batch_record(struct ph_batch *batch, const struct ph_queue_outcome *outc
     if (!may_block || !submit_recording(batch, stored, count, has_success)) {
         ph_attempt_record(attempt, stored, count, on_recorded, batch);
     }
-    free(stored);
 }
 
 void ph_batch_conclude(struct ph_batch *batch, const struct ph_queue_outcome *outcomes, size_t count,
                        const struct ph_smtp_result *result, bool is_relay)
 {
-    struct ph_queue_outcome *applied = ph_alloc(count * sizeof *applied);
+    PH_LOCAL_HEAP struct ph_queue_outcome *applied = ph_alloc(count * sizeof *applied);
     for (size_t i = 0; i < count; i++) {
         applied[i] = outcomes[i];
         ph_refusals_note(batch->attempt, &applied[i], is_relay, result != NULL && result->is_sender_refused);
@@ -198,7 +198,6 @@ void ph_batch_conclude(struct ph_batch *batch, const struct ph_queue_outcome *ou
         ph_report_outcome(batch->attempt, &applied[i], false, result == NULL ? NULL : result->tls);
     }
     ph_batch_record(batch, applied, count, result != NULL && !result->has_dsn);
-    free(applied);
 }
 
 /* ---- Batches that end without a transaction ---- */
@@ -221,12 +220,11 @@ void ph_batch_give_up(struct ph_batch *batch, const struct ph_queue_result *reas
 static void record_reason(struct ph_batch *batch)
 {
     const size_t count = batch->recipients.count;
-    struct ph_queue_outcome *outcomes = ph_alloc(count * sizeof *outcomes);
+    PH_LOCAL_HEAP struct ph_queue_outcome *outcomes = ph_alloc(count * sizeof *outcomes);
     for (size_t i = 0; i < count; i++) {
         outcomes[i] = (struct ph_queue_outcome){batch->recipients.items[i], *batch->reason};
     }
     ph_batch_conclude(batch, outcomes, count, NULL, false);
-    free(outcomes);
 }
 
 static struct ph_batch *next_unsent(struct ph_runner *runner)

@@ -4,6 +4,7 @@
 
 #include "account/address.h"
 #include "account/domain_settings.h"
+#include "base/local.h"
 #include "delivery/policy/rules.h"
 #include "outbound/runner/runner-private.h"
 #include "queue/retry_matching.h"
@@ -33,15 +34,13 @@ static bool has_action(const struct ph_runner *runner, const char *address, stru
     if (runner->is_ended || !ph_rules_exist(accounts, PH_RULE_DESTINATION)) {
         return false;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const struct ph_bytes subjects[] = {PH_BYTES(PH_RULE_SITE), subject_of(address, &arena)};
     bool is_found = false;
     for (size_t i = 0; !is_found && i < sizeof subjects / sizeof subjects[0]; i++) {
         is_found = ph_bytes_eq(ph_rule_get(accounts, PH_RULE_DESTINATION, subjects[i], PH_BYTES(""), &arena),
                                action);
     }
-    ph_arena_fini(&arena);
     return is_found;
 }
 

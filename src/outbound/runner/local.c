@@ -2,6 +2,7 @@
 /*
  * The part of an attempt that may block: a delayed message, or one for routed addresses, passes through the delivery layer again.
  */
+#include "base/local.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/resume.h"
 #include "outbound/runner/runner-private.h"
@@ -17,10 +18,9 @@ static void skip(struct ph_attempt *attempt)
 static size_t resume(struct ph_attempt *attempt, unsigned *pending, size_t count)
 {
     struct ph_runner *runner = attempt->runner;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_resumption done = {.arena = &arena};
     size_t left = 0;
-    ph_arena_init(&arena, 0);
     if (!ph_delivery_resume(runner->options.deliveries, attempt->item, &done) ||
         (done.count > 0 && !ph_runner_begin_write(runner))) {
         skip(attempt);
@@ -37,7 +37,6 @@ static size_t resume(struct ph_attempt *attempt, unsigned *pending, size_t count
     if (done.count > 0) {
         ph_batch_record(ph_batch_new(attempt), done.outcomes, done.count, false);
     }
-    ph_arena_fini(&arena);
     return left;
 }
 
@@ -63,7 +62,7 @@ void ph_attempt_deliver_local(struct ph_job *job)
     struct ph_attempt *attempt = PH_OWNER(job, struct ph_attempt, job);
     struct ph_runner *runner = attempt->runner;
     size_t count;
-    unsigned *pending = ph_attempt_list_pending(attempt, &count);
+    PH_LOCAL_HEAP unsigned *pending = ph_attempt_list_pending(attempt, &count);
     count = runner->is_ended || hold_if_refused(attempt) ? 0 : count;
     if (count > 0 && ph_delivery_needs_resuming(attempt->message)) {
         count = resume(attempt, pending, count);
@@ -73,6 +72,5 @@ void ph_attempt_deliver_local(struct ph_job *job)
         count = 0;
     }
     ph_attempt_route(attempt, pending, count);
-    free(pending);
     ph_runner_end_write(runner);
 }

@@ -4,6 +4,7 @@
  */
 #include "account/domain_settings.h"
 #include "account/identity.h"
+#include "base/local.h"
 #include "base/problems.h"
 #include "delivery/counting.h"
 #include "mailbox/history.h"
@@ -87,9 +88,8 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
     if (is_repeated) {
         return;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes name;
-    ph_arena_init(&arena, 0);
     by.from = message->origin.from.len == 0 ? NULL : ph_arena_strdup(&arena, message->origin.from);
     const bool exists = ph_identity_follow(ph_accounts_states(attempt->runner->options.accounts),
                                            ph_bytes_str(user), message->queued_us, &arena, &name);
@@ -104,7 +104,6 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
         .ids = {&message->id, sizeof message->id, 1},
     };
     ph_history_tell(attempt->runner->options.mailboxes, &server, &event, NULL);
-    ph_arena_fini(&arena);
 }
 
 /* A digest of problems causes no bounce. Its first deferrals are usual with greylisting. */

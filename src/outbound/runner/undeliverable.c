@@ -9,6 +9,7 @@
  * Anyone can cause such mail with a forged sender, so its total size is limited. Mail of a user or a local program is held even
  * above the limit, so that a stranger cannot cause its loss.
  */
+#include "base/local.h"
 #include "base/mem.h"
 #include "delivery/outgoing/sending.h"
 #include "delivery/resume.h"
@@ -119,10 +120,9 @@ int ph_undeliverable_add(void *ctx, struct ph_plan *plan, struct ph_queue_origin
 int ph_undeliverable_hold(struct ph_undeliverable *mail, const char *reason, struct ph_error *err)
 {
     const struct ph_runner_options *options = &mail->attempt->runner->options;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     bool is_added = false;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     struct ph_queue_message copy = describe_copy(mail->dsn, &arena);
     copy.origin.hold_text = reason;
@@ -134,7 +134,6 @@ int ph_undeliverable_hold(struct ph_undeliverable *mail, const char *reason, str
     if (is_added && result == PH_OK) {
         ph_deliveries_report_hold(options->deliveries, &copy);
     }
-    ph_arena_fini(&arena);
     return result;
 }
 

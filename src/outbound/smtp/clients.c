@@ -9,6 +9,7 @@
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "outbound/route/tls_files.h"
@@ -41,8 +42,8 @@ int ph_smtp_sources_parse(const char *ipv4, const char *ipv6, struct ph_smtp_sou
                           struct ph_error *err)
 {
     *out_sources = (struct ph_smtp_sources){0};
-    const int result = set_source(out_sources, ipv4, true, err);
-    return result == PH_OK ? set_source(out_sources, ipv6, false, err) : result;
+    PH_TRY(set_source(out_sources, ipv4, true, err));
+    return set_source(out_sources, ipv6, false, err);
 }
 
 void ph_smtp_clients_set_sources(struct ph_smtp_clients *clients, const struct ph_smtp_sources *sources)
@@ -131,10 +132,8 @@ static bool send_server_name(SSL *ssl, const char *name)
     if (name[0] == '\0' || name[0] == '[' || is_ip_address(name)) {
         return true; /* RFC 6066 section 3 allows only host names */
     }
-    char *copy = ph_strdup(name); /* OpenSSL's macro takes no const */
-    const bool is_set = SSL_set_tlsext_host_name(ssl, copy) == 1;
-    free(copy);
-    return is_set;
+    PH_LOCAL_HEAP char *copy = ph_strdup(name); /* OpenSSL's macro takes no const */
+    return SSL_set_tlsext_host_name(ssl, copy) == 1;
 }
 
 static bool require_names(SSL *ssl, const struct ph_route_host *host)

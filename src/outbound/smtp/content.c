@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "delivery/intake/from.h"
@@ -23,10 +24,10 @@ enum { PIECE_BYTES = 64 * 1024, SPOOL_MEMORY_BYTES = 256 * 1024, GROWTH_MAX = 64
 static int read_stored(struct ph_smtp_content *content, struct ph_error *err)
 {
     ph_buf_clear(&content->piece);
-    const int result = content->reader != NULL ? PH_OK
-                                               : ph_queue_reader_open(content->clients->queue, content->item,
-                                                                      &content->reader, err);
-    return result == PH_OK ? ph_queue_read(content->reader, PIECE_BYTES, &content->piece, err) : result;
+    if (content->reader == NULL) {
+        PH_TRY(ph_queue_reader_open(content->clients->queue, content->item, &content->reader, err));
+    }
+    return ph_queue_read(content->reader, PIECE_BYTES, &content->piece, err);
 }
 
 /* Reads the header, whose size was limited when it was accepted. `piece` keeps the bytes that follow it. */
@@ -61,13 +62,12 @@ static void free_spool(struct ph_spool **spool)
 
 static int spool_body(struct ph_smtp_content *content, struct ph_error *err)
 {
-    int result;
     content->spool = new_spool(content);
     do {
-        result = ph_spool_write(content->spool, ph_buf_view(&content->piece), err);
-        result = result == PH_OK ? read_stored(content, err) : result;
-    } while (result == PH_OK && content->piece.len > 0);
-    return result;
+        PH_TRY(ph_spool_write(content->spool, ph_buf_view(&content->piece), err));
+        PH_TRY(read_stored(content, err));
+    } while (content->piece.len > 0);
+    return PH_OK;
 }
 
 /* ---- Signatures ---- */
@@ -185,23 +185,23 @@ int ph_smtp_content_open(struct ph_smtp_content *content, const struct ph_smtp_c
     if (!may_convert && !is_unsigned) {
         return PH_OK;
     }
-    struct ph_buf buffer = PH_BUF((size_t)message->size);
+    PH_LOCAL_BUF(buffer, (size_t)message->size);
     bool is_converted = false;
-    int result = read_header(content, &buffer, err);
+    PH_TRY(read_header(content, &buffer, err));
     const struct ph_bytes header = ph_buf_view(&buffer);
-    if (result == PH_OK && may_convert) {
-        result = spool_body(content, err);
-        result = result == PH_OK ? convert(content, header, &is_converted, err) : result;
+    if (may_convert) {
+        PH_TRY(spool_body(content, err));
+        PH_TRY(convert(content, header, &is_converted, err));
     }
-    if (result == PH_OK && is_converted) {
+    int result = PH_OK;
+    if (is_converted) {
         result = is_unsigned ? PH_OK : sign_again(content, header, err);
         content->size = content->start.len + content->spool->size;
-    } else if (result == PH_OK) {
+    } else {
         put_unsigned(&content->start, header, is_unsigned ? own_fields_len(header, clients->hostname) : 0);
         content->size -= header.len - content->start.len;
         ph_buf_bytes(&content->start, ph_buf_view(&content->piece));
     }
-    ph_buf_fini(&buffer);
     return result;
 }
 

@@ -4,6 +4,7 @@
  * process changes the record itself and then reads the claims. A takeover writes its claim and then reads the record, so
  * either it sees the change, or this process sees the takeover and repeats the action with the new owner.
  */
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "net/pool.h"
 #include "queue/cassandra/journal-private.h"
@@ -123,10 +124,7 @@ static int act_directly(struct acting *acting, const struct ph_lane_message *mes
 static int check_owner(struct acting *acting, const struct ph_lane *before, struct ph_error *err)
 {
     struct ph_lane_journal *journal = acting->journal;
-    int result = ph_lanes_read(journal->db, &acting->lanes, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_lanes_read(journal->db, &acting->lanes, err));
     const struct ph_lane *lane = ph_lanes_find(&acting->lanes, &before->id);
     if (lane == NULL || ph_lane_is_given_up(lane)) {
         return AGAIN;
@@ -139,8 +137,8 @@ static int check_owner(struct acting *acting, const struct ph_lane *before, stru
     }
     /* The owner's lease has expired. The release keeps it from resuming with an outdated schedule. */
     const struct ph_uuid release = ph_uuid_gen_next(journal->options->ids);
-    result = ph_lane_mark(journal->db, &lane->id, &(struct ph_lane_marks){.released = &release}, err);
-    return result == PH_OK ? AGAIN : result;
+    PH_TRY(ph_lane_mark(journal->db, &lane->id, &(struct ph_lane_marks){.released = &release}, err));
+    return AGAIN;
 }
 
 /* Waits until REQUEST is answered or has expired, so that it cannot take effect after a failure was reported. */
@@ -249,23 +247,19 @@ static int attempt(struct acting *acting, struct ph_error *err)
 {
     struct ph_db *db = acting->journal->db;
     struct ph_lane_message message;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = ph_lanes_read(db, &acting->lanes, err);
-    if (result == PH_OK) {
-        result = ph_lane_messages_read(db, &acting->id, 1, &arena, &message, err);
-    }
-    if (result == PH_OK && !message.exists) {
-        result = report_gone(acting, err);
-    } else if (result == PH_OK) {
-        result = acting->action == PH_QUEUE_DELETE ? PH_OK : check_record(&message, err);
-        if (result == PH_OK && ph_lanes_find(&acting->lanes, &message.owner) == NULL) {
-            result = ph_lanes_read(db, &acting->lanes, err); /* the owner may be a new lane */
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_lanes_read(db, &acting->lanes, err));
+    PH_TRY(ph_lane_messages_read(db, &acting->id, 1, &arena, &message, err));
+    if (!message.exists) {
+        PH_TRY(report_gone(acting, err));
+    } else {
+        PH_TRY(acting->action == PH_QUEUE_DELETE ? PH_OK : check_record(&message, err));
+        if (ph_lanes_find(&acting->lanes, &message.owner) == NULL) {
+            PH_TRY(ph_lanes_read(db, &acting->lanes, err)); /* the owner may be a new lane */
         }
-        result = result == PH_OK ? route(acting, &message, err) : result;
+        PH_TRY(route(acting, &message, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_action action,
@@ -319,8 +313,7 @@ static void ask_owners(struct acting *acting, const struct ph_uuid *ids, size_t 
 {
     struct ph_lane_message messages[PH_LANE_BATCH];
     struct ph_error ignored = {0}; /* the single requests report it */
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     if (ph_lanes_read(acting->journal->db, &acting->lanes, &ignored) == PH_OK &&
         ph_lane_messages_read(acting->journal->db, ids, count, &arena, messages, &ignored) == PH_OK) {
         for (size_t i = 0; i < count; i++) {
@@ -329,7 +322,6 @@ static void ask_owners(struct acting *acting, const struct ph_uuid *ids, size_t 
             }
         }
     }
-    ph_arena_fini(&arena);
 }
 
 void ph_lane_act_each(struct ph_journal *base, const struct ph_uuid *ids, size_t count,

@@ -4,6 +4,7 @@
  * ones. Those are deleted only once every datacenter has the new segment: replication is not ordered, so a datacenter could
  * otherwise receive the deletion without the checkpoint. A closed lane is kept for the same reason.
  */
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 
@@ -79,36 +80,26 @@ static int announce(struct ph_lane_journal *journal, const struct checkpoint *ch
 
 static int write_locally(struct ph_lane_journal *journal, struct checkpoint *checkpoint, struct ph_error *err)
 {
-    int result = announce(journal, checkpoint, journal->first_segment, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(announce(journal, checkpoint, journal->first_segment, err));
     switch_segment(journal, checkpoint);
     journal->checkpoint_due_ms = 0;
-    result = ph_lane_log_write(journal->db, &checkpoint->segment, checkpoint->ids.all.items,
-                               checkpoint->ids.all.count, false, err);
-    if (result == PH_OK) {
-        journal->first_segment = checkpoint->number;
-        result = announce(journal, checkpoint, checkpoint->number, err);
-    }
-    if (result == PH_OK) {
-        journal->checkpoint_due_ms = ph_lane_now_ms() + CHECKPOINT_EVERY_MS;
-    }
-    return result;
+    PH_TRY(ph_lane_log_write(journal->db, &checkpoint->segment, checkpoint->ids.all.items,
+                             checkpoint->ids.all.count, false, err));
+    journal->first_segment = checkpoint->number;
+    PH_TRY(announce(journal, checkpoint, checkpoint->number, err));
+    journal->checkpoint_due_ms = ph_lane_now_ms() + CHECKPOINT_EVERY_MS;
+    return PH_OK;
 }
 
 static int replicate(struct ph_lane_journal *journal, const struct checkpoint *checkpoint,
                      struct ph_error *err)
 {
-    int result = ph_lane_log_write(journal->db, &checkpoint->segment, checkpoint->ids.all.items,
-                                   checkpoint->ids.all.count, true, err);
-    if (result == PH_OK) {
-        result = ph_lane_write(journal->db, err, PH_STMT_LANE_SET_REPLICATED,
-                               ph_uuid_value(&checkpoint->lane), ph_text_str(journal->options->datacenter),
-                               ph_text_str(journal->options->hostname), ph_i64(journal->oldest_segment),
-                               ph_i64(checkpoint->number), ph_i64(checkpoint->time_us));
-    }
-    return result;
+    PH_TRY(ph_lane_log_write(journal->db, &checkpoint->segment, checkpoint->ids.all.items,
+                             checkpoint->ids.all.count, true, err));
+    return ph_lane_write(journal->db, err, PH_STMT_LANE_SET_REPLICATED, ph_uuid_value(&checkpoint->lane),
+                         ph_text_str(journal->options->datacenter), ph_text_str(journal->options->hostname),
+                         ph_i64(journal->oldest_segment), ph_i64(checkpoint->number),
+                         ph_i64(checkpoint->time_us));
 }
 
 static int delete_earlier(struct ph_lane_journal *journal, const struct checkpoint *checkpoint,
@@ -214,19 +205,14 @@ static int sweep(struct ph_lane_journal *journal, const struct ph_lane *lane, bo
 static int purge(struct ph_lane_journal *journal, const struct ph_lane *lane, struct ph_error *err)
 {
     bool has_messages = false;
-    int result = sweep(journal, lane, &has_messages, err);
-    if (result == PH_OK && has_messages) {
+    PH_TRY(sweep(journal, lane, &has_messages, err));
+    if (has_messages) {
         const struct ph_uuid release = ph_uuid_gen_next(journal->options->ids);
         return ph_lane_mark(journal->db, &lane->id, &(struct ph_lane_marks){.released = &release}, err);
     }
-    if (result == PH_OK) {
-        result = ph_lane_log_delete(journal->db, &lane->id, PH_LANE_REQUESTS, PH_LANE_REQUESTS, err);
-    }
-    if (result == PH_OK) {
-        result = ph_lane_log_delete(journal->db, &lane->id, lane->oldest_segment, lane->last_segment, err);
-    }
-    return result == PH_OK ? ph_lane_write(journal->db, err, PH_STMT_LANE_DELETE, ph_uuid_value(&lane->id))
-                           : result;
+    PH_TRY(ph_lane_log_delete(journal->db, &lane->id, PH_LANE_REQUESTS, PH_LANE_REQUESTS, err));
+    PH_TRY(ph_lane_log_delete(journal->db, &lane->id, lane->oldest_segment, lane->last_segment, err));
+    return ph_lane_write(journal->db, err, PH_STMT_LANE_DELETE, ph_uuid_value(&lane->id));
 }
 
 int ph_lane_purge(struct ph_lane_journal *journal, struct ph_error *err)

@@ -3,6 +3,7 @@
  * The content of queued messages. It is in the message's own partition and not in the blob store, so no garbage collector
  * of any release, or of James, can see it, and one deletion removes it with the record.
  */
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/format/encrypted.h"
 #include "db/encryption.h"
@@ -37,21 +38,18 @@ static int add_chunk(const struct putting *putting, uint64_t chunk, enum ph_plan
         filled = content->prefix.len - offset < len ? (size_t)(content->prefix.len - offset) : len;
         memcpy(plain, content->prefix.ptr + offset, filled);
     }
-    int result = PH_OK;
     if (filled < len) {
-        result = ph_spool_read(content->spool, content->offset + offset + filled - content->prefix.len,
-                               plain + filled, len - filled, err);
+        PH_TRY(ph_spool_read(content->spool, content->offset + offset + filled - content->prefix.len,
+                             plain + filled, len - filled, err));
     }
-    if (result == PH_OK) {
-        struct ph_bytes stored = ph_bytes_of(plain, len);
-        if (putting->cipher != NULL) {
-            const struct ph_piece piece = piece_at(putting->id, offset + left, offset);
-            stored = ph_piece_encrypt(putting->cipher, &piece, stored, putting->space);
-        }
-        ph_plan_add(plan, stage, PH_STMT_LANE_MESSAGE_PUT, ph_uuid_value(putting->id), ph_i64((int64_t)chunk),
-                    ph_blob(stored), ph_null(), ph_null());
+    struct ph_bytes stored = ph_bytes_of(plain, len);
+    if (putting->cipher != NULL) {
+        const struct ph_piece piece = piece_at(putting->id, offset + left, offset);
+        stored = ph_piece_encrypt(putting->cipher, &piece, stored, putting->space);
     }
-    return result;
+    ph_plan_add(plan, stage, PH_STMT_LANE_MESSAGE_PUT, ph_uuid_value(putting->id), ph_i64((int64_t)chunk),
+                ph_blob(stored), ph_null(), ph_null());
+    return PH_OK;
 }
 
 /* Lists the message in the log before any of its content is written. */
@@ -130,14 +128,9 @@ int ph_lane_put_content(struct ph_journal *base, struct ph_plan *plan, const str
 /* Tells a message that was removed from one whose content has not reached this datacenter. */
 static int explain_missing(struct ph_lane_journal *journal, const struct ph_uuid *id, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_lane_message message;
-    ph_arena_init(&arena, 0);
-    int result = ph_lane_messages_read(journal->db, id, 1, &arena, &message, err);
-    ph_arena_fini(&arena);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_lane_messages_read(journal->db, id, 1, &arena, &message, err));
     return message.exists ? ph_fail(err, PH_EUNAVAILABLE,
                                     "part of the content has not been replicated to this datacenter")
                           : ph_fail(err, PH_ENOTFOUND, "the message is no longer in the queue");

@@ -3,6 +3,7 @@
  * Table outboundLane. All rows are in one partition, so one read returns every heartbeat and claim. No column is ever set
  * to null, which would leave a tombstone.
  */
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "queue/cassandra/tables.h"
 
@@ -68,14 +69,11 @@ const struct ph_lane *ph_lanes_find(const struct ph_lanes *lanes, const struct p
 int ph_lane_write_values(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned count,
                          struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_plan_add_values(&plan, PH_STAGE_TRUTH, stmt, 0, params, count);
-    int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }
 
 static struct ph_value optional(const struct ph_uuid *id)

@@ -3,6 +3,7 @@
  * Table outboundLog. A row lists the message in its key, and those packed in `ids`. `done` says that the message in the key
  * is finished, and wins over every row that lists it. Rows are never deleted singly, only with their segment.
  */
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "queue/cassandra/tables.h"
 
@@ -21,10 +22,8 @@ int ph_lane_log_write(struct ph_db *db, const struct ph_uuid *segment, const str
                       size_t count, bool is_everywhere, struct ph_error *err)
 {
     const ph_stmt_id stmt = is_everywhere ? PH_STMT_LANE_LOG_REPLICATE : PH_STMT_LANE_LOG_PUT;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = PH_OK;
-    for (size_t at = 0; at < count && result == PH_OK;) {
+    PH_LOCAL_ARENA(arena);
+    for (size_t at = 0; at < count;) {
         struct ph_plan plan;
         ph_arena_reset(&arena);
         ph_plan_init(&plan, &arena);
@@ -34,21 +33,19 @@ int ph_lane_log_write(struct ph_db *db, const struct ph_uuid *segment, const str
                         ph_null(), ph_blob(ph_bytes_of(&ids[at], packed * sizeof *ids)));
             at += packed;
         }
-        result = ph_db_apply(db, &plan, err);
+        PH_TRY(ph_db_apply(db, &plan, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_lane_log_delete(struct ph_db *db, const struct ph_uuid *lane, int64_t from, int64_t to,
                        struct ph_error *err)
 {
-    int result = PH_OK;
-    for (int64_t number = from; number <= to && result == PH_OK; number++) {
+    for (int64_t number = from; number <= to; number++) {
         const struct ph_uuid segment = ph_lane_segment(lane, number);
-        result = ph_lane_write(db, err, PH_STMT_LANE_LOG_DELETE, ph_uuid_value(&segment));
+        PH_TRY(ph_lane_write(db, err, PH_STMT_LANE_LOG_DELETE, ph_uuid_value(&segment)));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Reading ---- */

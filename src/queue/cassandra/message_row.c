@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Table outboundMessage. The row of chunk 0 also holds the record and the owner. */
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "queue/cassandra/tables.h"
 
@@ -50,18 +51,15 @@ void ph_lane_message_remove(struct ph_plan *plan, const struct ph_uuid *id, cons
 int ph_lane_messages_delete(struct ph_db *db, const struct ph_uuid *ids, size_t count,
                             const struct ph_uuid *segment, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = PH_OK;
-    for (size_t at = 0; at < count && result == PH_OK; at += PH_LANE_BATCH) {
+    PH_LOCAL_ARENA(arena);
+    for (size_t at = 0; at < count; at += PH_LANE_BATCH) {
         struct ph_plan plan;
         ph_arena_reset(&arena);
         ph_plan_init(&plan, &arena);
         for (size_t i = 0; i < ph_lane_batch_size(at, count); i++) {
             ph_lane_message_remove(&plan, &ids[at + i], segment);
         }
-        result = ph_db_apply(db, &plan, err);
+        PH_TRY(ph_db_apply(db, &plan, err));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

@@ -8,6 +8,7 @@
  *
  * A server with sending off takes over only lanes that have nothing but quarantined mail, because it would not send the rest.
  */
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 #include "queue/record.h"
@@ -114,25 +115,23 @@ static int adopt_batch(struct takeover *takeover, const struct ph_uuid *ids, siz
         return ph_fail(err, PH_EUNAVAILABLE, "the lease on this server's lane has expired");
     }
     struct ph_lane_message messages[PH_LANE_BATCH];
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = ph_lane_messages_read(journal->db, ids, count, &arena, messages, err);
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_lane_messages_read(journal->db, ids, count, &arena, messages, err));
     size_t wanted = 0;
-    for (size_t i = 0; i < count && result == PH_OK; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (messages[i].exists && !is_owned_elsewhere(takeover, &messages[i])) {
             messages[wanted++] = messages[i];
         }
     }
-    if (result == PH_OK && wanted > 0) {
-        result = move_messages(takeover, messages, wanted, &arena, err);
+    if (wanted > 0) {
+        PH_TRY(move_messages(takeover, messages, wanted, &arena, err));
     }
-    for (size_t i = 0; i < wanted && result == PH_OK; i++) {
+    for (size_t i = 0; i < wanted; i++) {
         /* A damaged record stays in the lane until an administrator deletes it. The queue logs it. */
         const struct ph_journal_entry entry = {.id = messages[i].id, .record = messages[i].record};
         takeover->adopted += ph_queue_adopt(journal->queue, &entry, &(struct ph_error){0}) == PH_OK ? 1 : 0;
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* A failed batch is repeated while the lane is this server's: some of its messages may have moved already, and no other
@@ -172,20 +171,17 @@ static bool needs_sending(const struct ph_lane_message *message)
 static int check_is_quarantine(struct ph_lane_journal *journal, const struct ph_lane_ids *pending,
                                struct ph_error *err)
 {
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    for (size_t at = 0; at < pending->all.count && result == PH_OK; at += PH_LANE_BATCH) {
+    PH_LOCAL_ARENA(arena);
+    for (size_t at = 0; at < pending->all.count; at += PH_LANE_BATCH) {
         struct ph_lane_message messages[PH_LANE_BATCH];
         const size_t count = ph_lane_batch_size(at, pending->all.count);
         ph_arena_reset(&arena);
-        result = ph_lane_messages_read(journal->db, pending->all.items + at, count, &arena, messages, err);
-        for (size_t i = 0; i < count && result == PH_OK; i++) {
-            result = messages[i].exists && needs_sending(&messages[i]) ? DECLINED : PH_OK;
+        PH_TRY(ph_lane_messages_read(journal->db, pending->all.items + at, count, &arena, messages, err));
+        for (size_t i = 0; i < count; i++) {
+            PH_TRY(messages[i].exists && needs_sending(&messages[i]) ? DECLINED : PH_OK);
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 static void log_takeover(const struct takeover *takeover, uint64_t begun_ms)

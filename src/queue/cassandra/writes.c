@@ -3,6 +3,7 @@
  * The writes on the path of a message. Adding takes two rounds: the log row, then the content with the record. In that order
  * a crash never leaves content that no log lists. The lane and the segment are filled in when the plan is submitted.
  */
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 #include "queue/record.h"
@@ -95,10 +96,7 @@ int ph_lane_add(struct ph_journal *base, struct ph_plan *plan, struct ph_journal
     if (addition->first_chunk == NULL) {
         return ph_fail(err, PH_EBUG, "a message was queued without its content");
     }
-    int result = read_is_staged(entry, addition->first_chunk, &addition->is_staged, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(read_is_staged(entry, addition->first_chunk, &addition->is_staged, err));
     addition->first_chunk->params[PH_LANE_PUT_RECORD] = ph_blob(ph_arena_bytes(plan->arena, entry->record));
     addition->listing = ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_LANE_LOG_PUT, ph_null(),
                                     ph_uuid_value(&entry->id), ph_null(), ph_null());
