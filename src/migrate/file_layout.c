@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/mutf7.h"
 #include "mailbox/name.h"
@@ -370,10 +371,7 @@ int ph_layout_scan(struct ph_layout_source *source, struct ph_error *err)
     const char *path = source->source.options.path;
     char root[PATH_MAX];
     layout->root = ph_strdup(realpath(path, root) != NULL ? root : path);
-    int result = ph_tree_walk(&layout->tree, &source->source, visit, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_tree_walk(&layout->tree, &source->source, visit, err));
     settle_empty_files(source);
     if (layout->files.count == 0) {
         return ph_fail(err, PH_EINVALID,
@@ -422,7 +420,7 @@ static bool is_mozilla_container(const struct ph_layout *layout, struct ph_bytes
 /* Adds the file or directory NAME as a level. IMAP clients and servers write such names in modified UTF-7. */
 static void put_level(struct ph_bytes name, bool is_stored_name, struct ph_buf *out)
 {
-    struct ph_buf decoded = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(decoded, SIZE_MAX);
     if (!is_stored_name) {
         name = without_suffix(name, (const char *const[]){".sbd", ".mbox", ".imapmbox", ".mbx", NULL});
     }
@@ -436,7 +434,6 @@ static void put_level(struct ph_bytes name, bool is_stored_name, struct ph_buf *
         ph_mailbox_name_append(out, out->len == 0 && ph_bytes_ieq(name, PH_BYTES("INBOX")) ? PH_BYTES("INBOX")
                                                                                            : name);
     }
-    ph_buf_fini(&decoded);
 }
 
 static void put_levels(const struct ph_layout *layout, const struct ph_layout_file *file, struct ph_buf *out)

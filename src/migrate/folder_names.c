@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/text/spelling.h"
 #include "mailbox/name.h"
@@ -43,8 +44,7 @@ void ph_folder_names_fini(struct ph_folder_names *names)
 char *ph_folder_key(const char *parent, struct ph_bytes wanted)
 {
     const bool is_inbox = ph_bytes_eq(wanted, PH_BYTES("INBOX"));
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes name = wanted;
     if (parent != NULL && is_inbox) {
         name = parent[0] == '\0' ? wanted : ph_bytes_str(parent);
@@ -54,11 +54,9 @@ char *ph_folder_key(const char *parent, struct ph_bytes wanted)
     }
     /* An invalid name stays as it is. The store refuses it later, and the import reports that. */
     struct ph_bytes canonical;
-    char *key = ph_bytes_dup(ph_mailbox_name_canonical(name, &arena, &canonical, NULL) == PH_OK
-                                 ? ph_unicode_nfc(canonical, &arena)
-                                 : name);
-    ph_arena_fini(&arena);
-    return key;
+    return ph_bytes_dup(ph_mailbox_name_canonical(name, &arena, &canonical, NULL) == PH_OK
+                            ? ph_unicode_nfc(canonical, &arena)
+                            : name);
 }
 
 /* ---- Lookups ---- */
@@ -121,15 +119,13 @@ static char *suffixed_name(const struct ph_folder_names *names, const struct ph_
     static const uint8_t none[PH_DIGEST_BYTES];
     uint8_t hash[PH_DIGEST_BYTES];
     ph_import_key("folder name", ph_bytes_str(folder->path), none, hash);
-    struct ph_buf name = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(name, SIZE_MAX);
     size_t rivals = 0;
     ph_buf_str(&name, folder->key);
     do {
         ph_buf_printf(&name, "-%02x%02x%02x%02x", hash[0], hash[1], hash[2], hash[3]);
     } while (ph_folder_names_with_key(names, ph_buf_cstr(&name), &rivals) != NULL);
-    char *text = ph_bytes_dup(ph_buf_view(&name));
-    ph_buf_fini(&name);
-    return text;
+    return ph_bytes_dup(ph_buf_view(&name));
 }
 
 /* Assigns mailboxes to the COUNT folders at GROUP, which all ask for the same one. */
@@ -190,19 +186,15 @@ int ph_folder_names_assign(struct ph_folder_names *names, const char *parent,
     }
     names->by_path = ph_alloc(names->count * sizeof(struct ph_folder_name *));
     for (size_t i = 0; i < names->count; i++) {
-        int probed = prefer_former(&names->list[i], parent, probe, err);
-        if (probed != PH_OK) {
-            return probed;
-        }
+        PH_TRY(prefer_former(&names->list[i], parent, probe, err));
         names->list[i].key = ph_folder_key(parent, ph_bytes_str(names->list[i].wanted));
         names->by_path[i] = &names->list[i];
     }
     qsort(names->list, names->count, sizeof *names->list, by_claim);
     qsort(names->by_path, names->count, sizeof(struct ph_folder_name *), by_path);
-    int result = PH_OK;
-    for (size_t at = 0, count = 0; result == PH_OK && at < names->count; at += count) {
+    for (size_t at = 0, count = 0; at < names->count; at += count) {
         (void)ph_folder_names_with_key(names, names->list[at].key, &count);
-        result = assign_group(names, &names->list[at], count, probe, err);
+        PH_TRY(assign_group(names, &names->list[at], count, probe, err));
     }
-    return result;
+    return PH_OK;
 }

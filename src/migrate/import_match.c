@@ -6,6 +6,7 @@
 #include <openssl/evp.h>
 
 #include "base/date_split.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/maildrop/listing.h"
 #include "migrate/import_flags.h"
@@ -148,16 +149,14 @@ int ph_import_match(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
                     struct ph_import_match *matches, size_t count, struct ph_error *err)
 {
     struct ph_db *db = ph_mailboxes_db(mailboxes);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < candidate_count; i++) {
+    PH_LOCAL_ARENA(arena);
+    for (size_t i = 0; i < candidate_count; i++) {
         const struct ph_uuid *id = &candidates[i].id;
         struct ph_message_state state = {0};
         uint8_t digest[PH_DIGEST_BYTES];
-        result = ph_store_message_state_get(db, &mailbox->id, id, 1, &arena, &state, err);
+        PH_TRY(ph_store_message_state_get(db, &mailbox->id, id, 1, &arena, &state, err));
         /* An unreadable message counts as missing, so the source's copy is imported. */
-        if (result != PH_OK || !state.exists ||
+        if (!state.exists ||
             ph_import_stored_digest(mailboxes, mailbox, id, digest, &(struct ph_error){0}) != PH_OK) {
             continue;
         }
@@ -168,6 +167,5 @@ int ph_import_match(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
             match->imported = (struct ph_imported){*id, true, ph_import_flags_number(&state.kept), origin};
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

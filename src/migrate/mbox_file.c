@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/arena.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "migrate/digest_count.h"
@@ -362,14 +363,13 @@ static void set_key(struct ph_mbox_file *mbox, struct ph_source_message *out)
 {
     const char *slash = strrchr(mbox->path, '/');
     const struct ph_bytes file = ph_bytes_str(slash == NULL ? mbox->path : slash + 1);
-    struct ph_buf name = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(name, SIZE_MAX);
     if (mbox->group->mailbox[0] == '\0') {
         ph_buf_bytes(&name, mbox->is_packed ? ph_name_without_compression(file) : file);
     }
     ph_buf_byte(&name, 0);
     ph_buf_u64(&name, ph_digest_count_add(&mbox->digests, out->digest));
     ph_import_key("mbox", ph_buf_view(&name), out->digest, out->key);
-    ph_buf_fini(&name);
 }
 
 static void describe(struct ph_mbox_file *mbox, struct ph_source_message *out)
@@ -438,10 +438,7 @@ int ph_mbox_file_next_message(struct ph_mbox_file *mbox, struct ph_source_messag
         }
         struct ph_error trouble = {0};
         int trouble_class = PH_OK;
-        int result = read_message(mbox, out_message, &trouble_class, &trouble, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(read_message(mbox, out_message, &trouble_class, &trouble, err));
         if (trouble_class == PH_EUNAVAILABLE) {
             *err = trouble;
             return trouble_class;

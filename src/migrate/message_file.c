@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "base/local.h"
 #include "migrate/files.h"
 #include "migrate/format/mbox_separator.h"
 #include "migrate/format/packing.h"
@@ -73,19 +74,18 @@ static int read_plain(const struct ph_message_file *file, uint8_t *piece, size_t
         return ph_fail(err, PH_EINVALID, "not imported: the file is empty");
     }
     const bool converts_cr = file->is_saved_text && has_only_cr_line_ends(text);
-    int result = PH_OK;
-    for (uint64_t at = len; result == PH_OK && len > 0; at += len) {
+    for (uint64_t at = len; len > 0; at += len) {
         for (size_t i = 0; converts_cr && i < len; i++) {
             piece[i] = piece[i] == '\r' ? '\n' : piece[i];
         }
-        result = ph_message_sink_write(sink, text, err);
-        if (result != PH_OK || len < PIECE_BYTES) {
+        PH_TRY(ph_message_sink_write(sink, text, err));
+        if (len < PIECE_BYTES) {
             break;
         }
-        result = ph_files_read_at(file->fd, at, piece, PIECE_BYTES, &len, err);
+        PH_TRY(ph_files_read_at(file->fd, at, piece, PIECE_BYTES, &len, err));
         text = ph_bytes_of(piece, len);
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_message_file_read(const struct ph_message_file *file, struct ph_message_sink *sink,

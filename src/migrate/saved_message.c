@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "migrate/format/emlx.h"
 #include "migrate/format/mbox.h"
 #include "migrate/format/mbox_separator.h"
@@ -70,16 +71,17 @@ static int write_partial(struct ph_source *source, const struct ph_saved_message
                          struct ph_bytes message, struct ph_error *err)
 {
     struct attachments attachments = {.messages = saved->directory, .id = id_of(saved->name)};
-    struct ph_buf lines = PH_BUF(2 * message.len + 2);
-    struct ph_buf whole = PH_BUF((size_t)source->options.message_max_bytes);
+    PH_LOCAL_BUF(lines, 2 * message.len + 2);
+    PH_LOCAL_BUF(whole, (size_t)source->options.message_max_bytes);
     ph_newline_convert(&(struct ph_newline){0}, message, &lines);
     const unsigned missing =
         ph_emlx_complete(ph_buf_view(&lines), &(struct ph_emlx_parts){read_part, &attachments}, &whole);
-    int result = whole.has_overflowed
-                     ? ph_fail(err, PH_ELIMIT,
-                               "with its attachments, the message exceeds the limit of %zu bytes", whole.max)
-                     : ph_message_sink_write(&source->sink, ph_buf_view(&whole), err);
-    if (result == PH_OK && missing > 0) {
+    if (whole.has_overflowed) {
+        return ph_fail(err, PH_ELIMIT, "with its attachments, the message exceeds the limit of %zu bytes",
+                       whole.max);
+    }
+    PH_TRY(ph_message_sink_write(&source->sink, ph_buf_view(&whole), err));
+    if (missing > 0) {
         char text[200];
         snprintf(
             text, sizeof text,
@@ -88,19 +90,14 @@ static int write_partial(struct ph_source *source, const struct ph_saved_message
             missing);
         ph_source_leave_out(source, saved->where, text);
     }
-    ph_buf_fini(&lines);
-    ph_buf_fini(&whole);
-    return result;
+    return PH_OK;
 }
 
 static int read_emlx(struct ph_source *source, const struct ph_saved_message *saved, struct ph_bytes file,
                      struct ph_buf *keywords, struct ph_source_message *out, struct ph_error *err)
 {
     struct ph_emlx emlx;
-    int result = ph_emlx_parse(file, &emlx, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_emlx_parse(file, &emlx, err));
     out->kept.flags = emlx.flags;
     out->internal_date_ms = emlx.received_ms;
     ph_buf_str(keywords, emlx.keywords);

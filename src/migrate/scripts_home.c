@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "migrate/files.h"
 #include "migrate/scripts.h"
 
@@ -32,18 +33,16 @@ static int read_script(struct reading *reading, int directory, const char *file,
                        bool is_active)
 {
     const struct ph_script_receiver *receiver = reading->receiver;
-    struct ph_buf text = PH_BUF(PH_SOURCE_SCRIPT_BYTES_MAX);
+    PH_LOCAL_BUF(text, PH_SOURCE_SCRIPT_BYTES_MAX);
     struct ph_error problem = {0};
-    int result = PH_OK;
     reading->count++;
     reading->has_active |= is_active;
     if (ph_files_read(directory, file, &text, &problem) == PH_OK) {
-        result = receiver->script(receiver->ctx, name, ph_buf_view(&text), is_active, reading->err);
+        PH_TRY(receiver->script(receiver->ctx, name, ph_buf_view(&text), is_active, reading->err));
     } else {
         receiver->problem(receiver->ctx, file, problem.text);
     }
-    ph_buf_fini(&text);
-    return result;
+    return PH_OK;
 }
 
 /* Finds FILE in the script index. */
@@ -82,10 +81,8 @@ static int visit(void *ctx, const char *file)
     if (reading->active[0] != '\0') {
         is_active = strcmp(file, reading->active) == 0; /* Dovecot has used the directory since the export */
     }
-    char *text = ph_bytes_dup(name);
-    int result = read_script(reading, reading->directory, file, text, is_active);
-    free(text);
-    return result;
+    PH_LOCAL_HEAP char *text = ph_bytes_dup(name);
+    return read_script(reading, reading->directory, file, text, is_active);
 }
 
 static void read_link(struct reading *reading, int directory)
@@ -127,13 +124,13 @@ static int read_directory(struct reading *reading, int home, const char *name)
 static int read_home(struct reading *reading, int home)
 {
     read_link(reading, home);
-    int result = read_directory(reading, home, "sieve");
-    if (result == PH_OK && reading->count == 0) {
-        result = read_directory(reading, home, ".sieve");
+    PH_TRY(read_directory(reading, home, "sieve"));
+    if (reading->count == 0) {
+        PH_TRY(read_directory(reading, home, ".sieve"));
     }
     struct stat info;
-    if (result != PH_OK || reading->has_active || fstatat(home, ACTIVE_FILE, &info, 0) != 0) {
-        return result;
+    if (reading->has_active || fstatat(home, ACTIVE_FILE, &info, 0) != 0) {
+        return PH_OK;
     }
     if (reading->active[0] == '\0') {
         return read_script(reading, home, ACTIVE_FILE, PLAIN_ACTIVE_NAME, true);
@@ -147,13 +144,11 @@ static int read_home(struct reading *reading, int home)
 /* Reports whether the parent of PATH is a home directory. Any other parent may be shared by many users. */
 static bool is_inside_home(const char *path)
 {
-    char *real = realpath(path, NULL);
+    PH_LOCAL_HEAP char *real = realpath(path, NULL);
     const char *slash = real == NULL ? NULL : strrchr(real, '/');
-    const bool is_inside = slash != NULL && (ph_bytes_ieq(ph_bytes_str(slash), PH_BYTES("/Maildir")) ||
-                                             ph_bytes_ieq(ph_bytes_str(slash), PH_BYTES("/.maildir")) ||
-                                             ph_bytes_ieq(ph_bytes_str(slash), PH_BYTES("/mail")));
-    free(real);
-    return is_inside;
+    return slash != NULL && (ph_bytes_ieq(ph_bytes_str(slash), PH_BYTES("/Maildir")) ||
+                             ph_bytes_ieq(ph_bytes_str(slash), PH_BYTES("/.maildir")) ||
+                             ph_bytes_ieq(ph_bytes_str(slash), PH_BYTES("/mail")));
 }
 
 int ph_source_scripts_read(const char *path, const struct ph_script_receiver *receiver, struct ph_error *err)

@@ -3,6 +3,7 @@
 #include <openssl/evp.h>
 
 #include "base/array.h"
+#include "base/local.h"
 #include "migrate/format/managesieve_line.h"
 #include "migrate/scripts.h"
 
@@ -30,10 +31,7 @@ static int read_literal(struct client *client, uint64_t len, struct ph_buf *out)
     }
     while (len > 0) {
         struct ph_bytes piece;
-        int result = ph_remote_link_octets(client->link, len, &piece, client->err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_remote_link_octets(client->link, len, &piece, client->err));
         ph_buf_bytes(out, piece);
         len -= piece.len;
     }
@@ -45,10 +43,7 @@ static int read_literal(struct client *client, uint64_t len, struct ph_buf *out)
 static int read_line(struct client *client, struct ph_managesieve_line *out_line, struct ph_buf *text)
 {
     ph_buf_clear(&client->line);
-    int result = ph_remote_link_line(client->link, &client->line, client->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_remote_link_line(client->link, &client->line, client->err));
     const struct ph_bytes line = ph_buf_view(&client->line);
     if (ph_bytes_starts(line, PH_BYTES("\"")) || ph_bytes_starts(line, PH_BYTES("{"))) {
         ph_buf_clear(&client->string);
@@ -63,7 +58,7 @@ static int read_line(struct client *client, struct ph_managesieve_line *out_line
         return PH_OK;
     }
     const bool is_data = out_line->kind == PH_MANAGESIEVE_LINE_LITERAL;
-    result = read_literal(client, out_line->literal_bytes, is_data ? &client->string : text);
+    const int result = read_literal(client, out_line->literal_bytes, is_data ? &client->string : text);
     ph_buf_bytes(text, ph_buf_view(&client->line));
     return result;
 }
@@ -71,34 +66,33 @@ static int read_line(struct client *client, struct ph_managesieve_line *out_line
 /* Sends COMMAND, unless it is empty, and reads the response. PH_EDENIED: the server refused it. */
 static int run(struct client *client, const char *what, struct ph_bytes command, bool is_listing)
 {
-    struct ph_buf text = PH_BUF(LINE_BYTES_MAX);
+    PH_LOCAL_BUF(text, LINE_BYTES_MAX);
     struct ph_managesieve_line line = {0};
     ph_remote_link_begin(client->link);
     ph_buf_clear(&client->string);
-    int result = command.len == 0 ? PH_OK : ph_remote_link_write(client->link, command, client->err);
-    for (unsigned count = 0; result == PH_OK; count++) {
-        result = read_line(client, &line, &text);
-        if (result != PH_OK || line.kind == PH_MANAGESIEVE_LINE_OK) {
+    PH_TRY(command.len == 0 ? PH_OK : ph_remote_link_write(client->link, command, client->err));
+    for (unsigned count = 0;; count++) {
+        PH_TRY(read_line(client, &line, &text));
+        if (line.kind == PH_MANAGESIEVE_LINE_OK) {
             break;
         }
         if (line.kind == PH_MANAGESIEVE_LINE_REFUSED) {
-            result = ph_fail(client->err, PH_EDENIED, "%s failed: %.150s", what, ph_buf_cstr(&text));
+            return ph_fail(client->err, PH_EDENIED, "%s failed: %.150s", what, ph_buf_cstr(&text));
         } else if (count == PH_SOURCE_SCRIPTS_MAX || (is_listing && client->string.len > LINE_BYTES_MAX)) {
-            result = ph_fail(client->err, PH_EINVALID, "%s: the response is too long", what);
+            return ph_fail(client->err, PH_EINVALID, "%s: the response is too long", what);
         } else if (is_listing) {
             const bool is_active = ph_bytes_ieq(ph_bytes_trim(ph_buf_view(&text)), PH_BYTES("ACTIVE"));
             ph_array_push(&client->scripts,
                           (struct listed){ph_bytes_dup(ph_buf_view(&client->string)), is_active});
         }
     }
-    ph_buf_fini(&text);
-    return result;
+    return PH_OK;
 }
 
 static int log_in(struct client *client, const struct ph_remote_options *options)
 {
-    struct ph_buf plain = PH_BUF(SECRET_BYTES_MAX);
-    struct ph_buf command = PH_BUF((size_t)2 * SECRET_BYTES_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf plain = PH_BUF(SECRET_BYTES_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf command = PH_BUF((size_t)2 * SECRET_BYTES_MAX);
     /* Allocated once, so that no copy of the password escapes the wipe. */
     (void)ph_buf_reserve(&plain, SECRET_BYTES_MAX);
     (void)ph_buf_reserve(&command, (size_t)2 * SECRET_BYTES_MAX);
@@ -112,11 +106,10 @@ static int log_in(struct client *client, const struct ph_remote_options *options
     ph_buf_str(&command, "AUTHENTICATE \"PLAIN\" \"");
     command.len += (size_t)EVP_EncodeBlock(command.ptr + command.len, plain.ptr, (int)plain.len);
     ph_buf_str(&command, "\"\r\n");
-    int result = plain.has_overflowed ? ph_fail(client->err, PH_EINVALID, "the password is too long")
-                                      : run(client, "the login", ph_buf_view(&command), false);
-    ph_buf_wipe(&plain);
-    ph_buf_wipe(&command);
-    return result;
+    if (plain.has_overflowed) {
+        return ph_fail(client->err, PH_EINVALID, "the password is too long");
+    }
+    return run(client, "the login", ph_buf_view(&command), false);
 }
 
 static int connect_to(struct client *client, const struct ph_remote_options *options, unsigned port)
@@ -126,23 +119,22 @@ static int connect_to(struct client *client, const struct ph_remote_options *opt
     }
     struct ph_remote_link_options link = options->link;
     link.port = port;
-    int result = ph_remote_link_open(&link, &client->link, client->err);
-    result = result == PH_OK ? run(client, "the greeting", PH_BYTES(""), false) : result;
-    if (result == PH_OK && options->tls != PH_REMOTE_TLS_NONE) {
-        result = run(client, "STARTTLS", PH_BYTES("STARTTLS\r\n"), false);
-        result = result == PH_OK ? ph_remote_link_start_tls(client->link, client->err) : result;
-        result = result == PH_OK ? run(client, "STARTTLS", PH_BYTES(""), false) : result;
+    PH_TRY(ph_remote_link_open(&link, &client->link, client->err));
+    PH_TRY(run(client, "the greeting", PH_BYTES(""), false));
+    if (options->tls != PH_REMOTE_TLS_NONE) {
+        PH_TRY(run(client, "STARTTLS", PH_BYTES("STARTTLS\r\n"), false));
+        PH_TRY(ph_remote_link_start_tls(client->link, client->err));
+        PH_TRY(run(client, "STARTTLS", PH_BYTES(""), false));
     }
-    return result == PH_OK ? log_in(client, options) : result;
+    return log_in(client, options);
 }
 
 static int download(struct client *client, const struct listed *script,
                     const struct ph_script_receiver *receiver)
 {
-    struct ph_buf command = PH_BUF((size_t)2 * LINE_BYTES_MAX);
+    PH_LOCAL_BUF(command, (size_t)2 * LINE_BYTES_MAX);
     ph_buf_printf(&command, "GETSCRIPT {%zu+}\r\n%s\r\n", strlen(script->name), script->name);
-    int result = run(client, "GETSCRIPT", ph_buf_view(&command), false);
-    ph_buf_fini(&command);
+    const int result = run(client, "GETSCRIPT", ph_buf_view(&command), false);
     if (result == PH_EDENIED) {
         receiver->problem(receiver->ctx, script->name, client->err->text);
         *client->err = (struct ph_error){0};

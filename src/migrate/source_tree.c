@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { FOLDERS_MAX = 100000, PATH_BYTES = 512, DEPTH_MAX = 20 };
@@ -134,7 +135,7 @@ void ph_tree_add_name(struct ph_source *source, const char *path, struct ph_byte
 {
     /* Earlier releases replaced a dot with '_'. */
     const struct ph_bytes escaped_dot = PH_BYTES("\xe2\x80\xa4");
-    struct ph_buf former = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(former, SIZE_MAX);
     for (struct ph_bytes rest = name; rest.len > 0;) {
         const bool is_dot = ph_bytes_starts(rest, escaped_dot);
         ph_buf_byte(&former, is_dot ? '_' : rest.ptr[0]);
@@ -142,15 +143,13 @@ void ph_tree_add_name(struct ph_source *source, const char *path, struct ph_byte
     }
     ph_folder_names_add(&source->names, path, name, origin);
     ph_folder_names_set_former(&source->names, ph_buf_cstr(&former));
-    ph_buf_fini(&former);
 }
 
 int64_t ph_tree_origin(const struct ph_source *source, const char *kind, const char *path)
 {
-    char *root = realpath(source->options.path, NULL);
+    PH_LOCAL_HEAP char *root = realpath(source->options.path, NULL);
     char name[8192];
     int len = snprintf(name, sizeof name, "%s%c%s", root == NULL ? "" : root, '\0', path);
     bool is_whole = root != NULL && len > 0 && (size_t)len < sizeof name;
-    free(root);
     return is_whole ? ph_import_origin(kind, ph_bytes_of(name, (size_t)len)) : 0;
 }

@@ -6,6 +6,7 @@
  * No index has the arrival, and only JMAP keeps one by date. So a rule reads a mailbox completely once in each grace period, and in
  * between only up to its horizon (task/expire_folders.h). To follow the Expires field, each run reads every header.
  */
+#include "base/local.h"
 #include "db/trusted_date.h"
 #include "mailbox/message/expunge.h"
 #include "mailbox/separator.h"
@@ -273,17 +274,17 @@ static int expire_batch(struct visit *v, const struct candidate *batch, size_t c
 {
     struct ph_expiry *e = v->e;
     struct ph_uuid ids[BATCH];
-    int result = confirm(v, batch, count, ids, &count);
-    if (result != PH_OK || count == 0 || e->options->is_dry_run) {
-        return result == PH_OK ? ph_long_walk_pace(&e->walk, 0, e->err) : result;
+    PH_TRY(confirm(v, batch, count, ids, &count));
+    if (count == 0 || e->options->is_dry_run) {
+        return ph_long_walk_pace(&e->walk, 0, e->err);
     }
     const char *reason =
         v->found.rule == NULL ? NULL : ph_arena_printf(&v->arena, "retention rule: %s", v->found.rule);
     size_t found = 0;
     struct ph_plan plan;
     ph_plan_init(&plan, &v->arena);
-    result = ph_message_expunge_because(e->options->mailboxes, &e->access, &v->folder->mailbox, ids, count,
-                                        reason, &plan, &found, e->err);
+    int result = ph_message_expunge_because(e->options->mailboxes, &e->access, &v->folder->mailbox, ids,
+                                            count, reason, &plan, &found, e->err);
     result = result == PH_OK ? ph_db_apply(e->walk.db, &plan, e->err) : result;
     e->walk.headway += result == PH_OK ? 1 : 0;
     return result == PH_OK ? ph_long_walk_pace(&e->walk, count, e->err) : result;
@@ -303,8 +304,8 @@ static int check_name(const struct visit *v)
 {
     const struct ph_mailbox *mailbox = &v->folder->mailbox;
     struct ph_mailbox_row row = {.user = mailbox->user, .name = mailbox->name};
-    const int result = ph_store_mailbox_get(v->e->walk.db, &row, v->e->err);
-    return result == PH_OK && !ph_uuid_eq(&row.id, &mailbox->id) ? PH_ENOTFOUND : result;
+    PH_TRY(ph_store_mailbox_get(v->e->walk.db, &row, v->e->err));
+    return !ph_uuid_eq(&row.id, &mailbox->id) ? PH_ENOTFOUND : PH_OK;
 }
 
 /* A change of the rule or of the mailbox's name stops the deletion at the next batch. */

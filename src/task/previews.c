@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/previews.h"
 
+#include "base/local.h"
 #include "mailbox/message/summary.h"
 #include "mime/preview.h"
 #include "store/message/state.h"
@@ -88,14 +89,11 @@ bool ph_previews_are_due(struct ph_mailboxes *mailboxes)
     const struct ph_uuid next = ph_uuid_gen_next(ph_mailboxes_ids(mailboxes));
     struct ph_uuid first;
     struct ph_task_progress record;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     /* While ids are not marked, a server of 0.2.0 may still store previews. */
-    const bool is_due = ph_uuid_is_marked(&next) && !ph_db_traits(db)->is_shared &&
-                        ph_store_task_progress_get(db, RUN_RECORD, &arena, &record, NULL) == PH_ENOTFOUND &&
-                        ph_store_metadata_first_id(db, &first, NULL) == PH_OK && !ph_uuid_is_marked(&first);
-    ph_arena_fini(&arena);
-    return is_due;
+    return ph_uuid_is_marked(&next) && !ph_db_traits(db)->is_shared &&
+           ph_store_task_progress_get(db, RUN_RECORD, &arena, &record, NULL) == PH_ENOTFOUND &&
+           ph_store_metadata_first_id(db, &first, NULL) == PH_OK && !ph_uuid_is_marked(&first);
 }
 
 int ph_previews_record_run(struct ph_mailboxes *mailboxes, struct ph_error *err)
@@ -103,13 +101,10 @@ int ph_previews_record_run(struct ph_mailboxes *mailboxes, struct ph_error *err)
     if (!ph_previews_are_due(mailboxes)) {
         return PH_OK;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_task_progress_put(&plan, RUN_RECORD, &(struct ph_task_progress){PH_BYTES("1"), PH_BYTES("done")},
                                (int64_t)(ph_real_us(mailboxes->clock) / 1000));
-    const int result = ph_db_apply(ph_mailboxes_db(mailboxes), &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(ph_mailboxes_db(mailboxes), &plan, err);
 }

@@ -4,6 +4,7 @@
  * A cell that could mean two things is an error, never a guess.
  */
 #include "account/address.h"
+#include "base/local.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/csv.h"
 #include "migrate/format/user_list.h"
@@ -245,7 +246,7 @@ static void read_display_name(struct table *table, struct ph_user_entry *entry)
 static void read_proxy_addresses(struct table *table, struct ph_user_entry *entry)
 {
     const struct ph_bytes text = cell(table, PROXY_ADDRESSES);
-    struct ph_buf aliases = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(aliases, SIZE_MAX);
     for (size_t at = 0; at < text.len; at++) {
         const struct ph_bytes rest = ph_bytes_from(text, at);
         if (!ph_bytes_istarts(rest, PH_BYTES("smtp:")) ||
@@ -261,7 +262,6 @@ static void read_proxy_addresses(struct table *table, struct ph_user_entry *entr
         at += end;
     }
     entry->aliases = ph_arena_bytes(&table->arena, ph_buf_view(&aliases));
-    ph_buf_fini(&aliases);
 }
 
 /* Recognises what a person would hardly choose as a password: a long "$id$...", and a lock marker such as "!" or "*" that is
@@ -457,9 +457,8 @@ static bool columns_agree(const struct table *table, unsigned first, unsigned se
 {
     struct ph_csv csv = table->csv;
     struct ph_csv_row row;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     bool agree = true;
-    ph_arena_init(&arena, 0);
     while (agree && ph_csv_next(&csv, &arena, &row)) {
         const struct ph_bytes other =
             second < row.count ? ph_account_text_trim(row.cells[second]) : PH_BYTES("");
@@ -467,7 +466,6 @@ static bool columns_agree(const struct table *table, unsigned first, unsigned se
             other.len == 0 || is_comment(&row) || ph_bytes_eq(ph_account_text_trim(row.cells[first]), other);
         ph_arena_reset(&arena);
     }
-    ph_arena_fini(&arena);
     return agree;
 }
 

@@ -4,6 +4,7 @@
  * /etc/shadow has nine fields, of which the last seven are numbers or empty.
  */
 #include "auth/password/foreign_hash.h"
+#include "base/local.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/user_list.h"
 
@@ -253,9 +254,8 @@ static void read_line(struct ph_user_entry *entry, struct ph_bytes rest, uint64_
 
 int ph_user_list_read_passwd(struct ph_bytes text, const struct ph_user_reader *reader)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     int result = PH_OK;
-    ph_arena_init(&arena, 0);
     for (unsigned number = 1; result == PH_OK && text.len > 0; number++) {
         const struct ph_bytes line = ph_account_text_trim(ph_account_text_take(&text, '\n'));
         if (line.len == 0 || line.ptr[0] == '#') {
@@ -272,6 +272,5 @@ int ph_user_list_read_passwd(struct ph_bytes text, const struct ph_user_reader *
         result = reader->each(&entry, reader->ctx);
         ph_arena_reset(&arena);
     }
-    ph_arena_fini(&arena);
     return result;
 }

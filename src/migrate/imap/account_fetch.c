@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "migrate/imap/account.h"
 
@@ -59,7 +60,7 @@ static struct ph_imap_source_wanted *find_wanted(struct ph_imap_source *account,
 /* "UID FETCH SET ITEMS" of what has not come yet; empty where all has. Of one alone, where care is needed. */
 static void put_command(struct ph_imap_source *account, const char *items, struct ph_buf *out)
 {
-    size_t *indexes = ph_alloc((account->wanted.count + 1) * sizeof *indexes);
+    PH_LOCAL_HEAP size_t *indexes = ph_alloc((account->wanted.count + 1) * sizeof *indexes);
     size_t count = 0;
     for (size_t i = 0; i < account->wanted.count; i++) {
         struct ph_imap_source_wanted *one = &account->wanted.items[i];
@@ -73,7 +74,6 @@ static void put_command(struct ph_imap_source *account, const char *items, struc
         ph_remote_put_set(out, &account->listing, indexes, count);
         ph_buf_str(out, items);
     }
-    free(indexes);
 }
 
 static int note_there(void *ctx, struct ph_error *err)
@@ -120,9 +120,9 @@ static int look_for_rest(struct ph_imap_source *account, struct ph_error *err)
     if (account->throttle.is_slowed && account->throttle.retries < PH_THROTTLE_TEMPORARY_RETRIES) {
         return ph_fail(err, PH_EBUSY, "the server is throttling and left out messages");
     }
-    struct ph_buf command = PH_BUF(PH_IMAP_SOURCE_COMMAND_BYTES);
+    PH_LOCAL_BUF(command, PH_IMAP_SOURCE_COMMAND_BYTES);
     put_command(account, " (UID)", &command);
-    int result = ph_remote_run(account->remote, ph_buf_cstr(&command), note_there, account, err);
+    const int result = ph_remote_run(account->remote, ph_buf_cstr(&command), note_there, account, err);
     missing = 0;
     for (size_t i = 0; i < account->wanted.count; i++) {
         struct ph_imap_source_wanted *one = &account->wanted.items[i];
@@ -137,18 +137,17 @@ static int look_for_rest(struct ph_imap_source *account, struct ph_error *err)
     if (missing > 0 && result != PH_EBUSY) {
         stumble(account, text);
     }
-    ph_buf_fini(&command);
     return result == PH_EDENIED ? PH_OK : result;
 }
 
 static int reopen_folder(struct ph_imap_source *account, struct ph_error *err)
 {
     struct ph_remote_listing now = {0};
-    int result = ph_remote_select(account->remote, ph_bytes_str(ph_imap_source_current(account)->wire), true,
-                                  &now, err);
-    return result == PH_OK && now.uid_validity != account->listing.uid_validity
+    PH_TRY(ph_remote_select(account->remote, ph_bytes_str(ph_imap_source_current(account)->wire), true, &now,
+                            err));
+    return now.uid_validity != account->listing.uid_validity
                ? ph_fail(err, PH_EUNAVAILABLE, "UIDVALIDITY changed while messages were fetched")
-               : result;
+               : PH_OK;
 }
 
 /* Replaces the session after the error in ERR. */
@@ -214,16 +213,14 @@ static int take_message(struct ph_imap_source *account, struct ph_source_message
 
 static int ask(struct ph_imap_source *account, struct ph_error *err)
 {
-    struct ph_buf command = PH_BUF(PH_IMAP_SOURCE_COMMAND_BYTES);
+    PH_LOCAL_BUF(command, PH_IMAP_SOURCE_COMMAND_BYTES);
     put_command(account, " (UID BODY.PEEK[])", &command);
-    int result = PH_OK;
     account->is_fetching = command.len > 0;
     if (command.len > 0) {
         ph_imap_source_pace(account);
-        result = ph_remote_send(account->remote, ph_buf_cstr(&command), err);
+        PH_TRY(ph_remote_send(account->remote, ph_buf_cstr(&command), err));
     }
-    ph_buf_fini(&command);
-    return result;
+    return PH_OK;
 }
 
 int ph_imap_source_next_message(struct ph_source *source, struct ph_source_message *out_message,
@@ -251,9 +248,7 @@ int ph_imap_source_next_message(struct ph_source *source, struct ph_source_messa
         if (more < 0) {
             account->is_fetching = false;
             result = recover(account, err);
-            if (result != PH_OK) {
-                return result;
-            }
+            PH_TRY(result);
         }
     }
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <jansson.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "migrate/imap/account.h"
 #include "migrate/imap/remote_name.h"
@@ -34,17 +35,15 @@ static char *name_of(struct ph_imap_source *account)
 {
     const struct ph_remote_answer *answer = &account->remote->answer;
     const struct ph_remote_names names = {answer->delimiter, ph_buf_view(&account->remote->prefix)};
-    struct ph_buf name = PH_BUF(NAME_BYTES);
+    PH_LOCAL_BUF(name, NAME_BYTES);
     struct ph_error trouble = {0};
     char *text = NULL;
     if (ph_remote_name_from(&names, answer->name, &name, &trouble) == PH_OK) {
         text = ph_bytes_dup(ph_buf_view(&name));
     } else {
-        char *wire = ph_bytes_dup(answer->name);
+        PH_LOCAL_HEAP char *wire = ph_bytes_dup(answer->name);
         ph_source_leave_out(&account->source, wire, trouble.text);
-        free(wire);
     }
-    ph_buf_fini(&name);
     return text;
 }
 
@@ -52,17 +51,14 @@ static char *name_of(struct ph_imap_source *account)
 static char *former_name_of(const struct ph_remote *remote)
 {
     const struct ph_remote_names names = {remote->answer.delimiter, ph_buf_view(&remote->prefix)};
-    struct ph_buf name = PH_BUF(NAME_BYTES);
-    char *wire = ph_bytes_dup(remote->answer.name);
+    PH_LOCAL_BUF(name, NAME_BYTES);
+    PH_LOCAL_HEAP char *wire = ph_bytes_dup(remote->answer.name);
     for (char *dot = wire; names.delimiter != '.' && (dot = strchr(dot, '.')) != NULL;) {
         *dot = '_';
     }
-    char *text = ph_remote_name_from(&names, ph_bytes_str(wire), &name, NULL) == PH_OK
-                     ? ph_bytes_dup(ph_buf_view(&name))
-                     : NULL;
-    free(wire);
-    ph_buf_fini(&name);
-    return text;
+    return ph_remote_name_from(&names, ph_bytes_str(wire), &name, NULL) == PH_OK
+               ? ph_bytes_dup(ph_buf_view(&name))
+               : NULL;
 }
 
 static const char *path_of(const char *wire)
@@ -78,12 +74,11 @@ const char *ph_imap_source_path(const struct ph_imap_source_folder *folder)
 /* The origin includes the host name as it was given. An import under another host name deletes nothing. */
 int64_t ph_imap_source_origin(const struct ph_imap_source *account, const char *wire)
 {
-    struct ph_buf name = PH_BUF(16384);
+    PH_LOCAL_BUF(name, 16384);
     ph_buf_printf(&name, "%s%c%s%c", account->options.link.host, '\0', wire, '\0');
     ph_buf_bytes(&name, account->options.user);
     uint64_t origin = (uint64_t)ph_import_origin("imap folder", ph_buf_view(&name));
     bool is_whole = !name.has_overflowed;
-    ph_buf_fini(&name);
     return is_whole ? (int64_t)((origin & ~(uint64_t)UINT32_MAX) | account->listing.uid_validity) : 0;
 }
 
@@ -147,7 +142,7 @@ static int note_subscription(void *ctx, struct ph_error *err)
         return ph_fail(err, PH_ELIMIT, "more than %d subscriptions", FOLDERS_MAX);
     }
     account->source.lacks_subscriptions = false;
-    char *wire = ph_bytes_dup(account->remote->answer.name);
+    PH_LOCAL_HEAP char *wire = ph_bytes_dup(account->remote->answer.name);
     const json_t *position = json_object_get(reading->positions, path_of(wire));
     char *name =
         position != NULL || ph_imap_source_is_gmail_parent(ph_bytes_str(wire)) ? NULL : name_of(account);
@@ -156,7 +151,6 @@ static int note_subscription(void *ctx, struct ph_error *err)
     } else if (name != NULL) {
         ph_array_push(&account->subscriptions, name);
     }
-    free(wire);
     return PH_OK;
 }
 
@@ -219,13 +213,12 @@ static int note_count(void *ctx, struct ph_error *err)
 /* Counts the messages of one folder. The count is only for the progress display, so a refusal is ignored. */
 static int count_messages(struct ph_imap_source *account, struct ph_error *err)
 {
-    struct ph_buf command = PH_BUF(PH_IMAP_SOURCE_COMMAND_BYTES);
+    PH_LOCAL_BUF(command, PH_IMAP_SOURCE_COMMAND_BYTES);
     struct ph_error trouble = {0};
     ph_buf_str(&command, "STATUS ");
     ph_remote_put_quoted(&command, ph_bytes_str(account->folders.items[account->next_folder].wire));
     ph_buf_str(&command, " (MESSAGES)");
-    int result = ph_remote_run(account->remote, ph_buf_cstr(&command), note_count, account, &trouble);
-    ph_buf_fini(&command);
+    const int result = ph_remote_run(account->remote, ph_buf_cstr(&command), note_count, account, &trouble);
     if (result == PH_OK || result == PH_EDENIED) {
         return PH_OK;
     }
@@ -248,12 +241,10 @@ static int by_import_order(const void *a, const void *b)
 
 int ph_imap_source_read_folders(struct ph_imap_source *account, struct ph_error *err)
 {
-    int result = ph_imap_source_run(account, list_folders, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_imap_source_run(account, list_folders, err));
     ph_imap_source_find_views(account);
     qsort(account->folders.items, account->folders.count, sizeof account->folders.items[0], by_import_order);
+    int result = PH_OK;
     for (; result == PH_OK && account->next_folder < account->folders.count; account->next_folder++) {
         const struct ph_imap_source_folder *folder = &account->folders.items[account->next_folder];
         ph_folder_names_add(&account->source.names, path_of(folder->wire), ph_bytes_str(folder->name),

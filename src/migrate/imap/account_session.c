@@ -2,6 +2,7 @@
 /* A throttled import waits without a connection: servers close idle ones, and the new login reads a fresh token. */
 #include <stdio.h>
 
+#include "base/local.h"
 #include "base/thread.h"
 #include "migrate/imap/account.h"
 
@@ -45,12 +46,10 @@ void ph_imap_source_pace(const struct ph_imap_source *account)
 
 static int connect_account(struct ph_imap_source *account, struct ph_error *err)
 {
-    int result = ph_remote_open(&account->options, &account->remote, err);
-    if (result == PH_OK) {
-        account->remote->body = ph_imap_source_body(account);
-        account->has_logged_in = true;
-    }
-    return result;
+    PH_TRY(ph_remote_open(&account->options, &account->remote, err));
+    account->remote->body = ph_imap_source_body(account);
+    account->has_logged_in = true;
+    return PH_OK;
 }
 
 /* Reports whether a failed login may succeed shortly: another program may be renewing the token. */

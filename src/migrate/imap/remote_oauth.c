@@ -10,6 +10,7 @@
 #include <jansson.h>
 #include <openssl/evp.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/text/small_file.h"
 
@@ -179,29 +180,24 @@ int ph_remote_oauth_login(struct ph_remote *remote, const struct ph_remote_optio
                        ph_remote_link_has_tls(remote->link) ? "" : " without TLS");
     }
     const bool is_bearer = (remote->capabilities & PH_REMOTE_CAN_XOAUTH2) == 0;
-    struct ph_buf token = PH_BUF(PH_OAUTH_TOKEN_MAX);
-    struct ph_buf response = PH_BUF(RESPONSE_MAX);
-    struct ph_buf line = PH_BUF((size_t)2 * RESPONSE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf token = PH_BUF(PH_OAUTH_TOKEN_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf response = PH_BUF(RESPONSE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf line = PH_BUF((size_t)2 * RESPONSE_MAX);
     /* Reserved in full, so that growing leaves no copy of the token. */
     (void)ph_buf_reserve(&response, RESPONSE_MAX);
     (void)ph_buf_reserve(&line, (size_t)2 * RESPONSE_MAX);
-    int result = read_token(options->token_file, &token, err);
-    if (result == PH_OK) {
-        put_response(options, is_bearer, ph_buf_view(&token), &response);
-        result = response.has_overflowed ? ph_fail(err, PH_EINVALID, "the user name is too long") : PH_OK;
+    PH_TRY(read_token(options->token_file, &token, err));
+    put_response(options, is_bearer, ph_buf_view(&token), &response);
+    if (response.has_overflowed) {
+        return ph_fail(err, PH_EINVALID, "the user name is too long");
     }
-    if (result == PH_OK) {
-        ph_buf_str(&line, is_bearer ? "AUTHENTICATE OAUTHBEARER " : "AUTHENTICATE XOAUTH2 ");
-        const size_t response_at = line.len;
-        line.len += (size_t)EVP_EncodeBlock(line.ptr + line.len, response.ptr, (int)response.len);
-        result = exchange(remote, is_bearer, &line, response_at, err);
-        if (result != PH_OK) {
-            mask(err->text, ph_buf_view(&token));
-            mask(err->text, ph_bytes_from(ph_buf_view(&line), response_at));
-        }
+    ph_buf_str(&line, is_bearer ? "AUTHENTICATE OAUTHBEARER " : "AUTHENTICATE XOAUTH2 ");
+    const size_t response_at = line.len;
+    line.len += (size_t)EVP_EncodeBlock(line.ptr + line.len, response.ptr, (int)response.len);
+    const int result = exchange(remote, is_bearer, &line, response_at, err);
+    if (result != PH_OK) {
+        mask(err->text, ph_buf_view(&token));
+        mask(err->text, ph_bytes_from(ph_buf_view(&line), response_at));
     }
-    ph_buf_wipe(&token);
-    ph_buf_wipe(&response);
-    ph_buf_wipe(&line);
     return result;
 }

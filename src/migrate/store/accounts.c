@@ -10,6 +10,7 @@
  */
 #include "account/identity.h"
 #include "account/record_rows.h"
+#include "base/local.h"
 #include "db/trusted_date.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/selection.h"
@@ -95,17 +96,13 @@ static int holders_read(struct ph_migration *m, bool is_of_source, struct holder
     const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
     const struct ph_flat_row key = {{ph_uuid_value(&id), ph_text_str(""), ph_text_str("\xF4\x8F\xBF\xBF")},
                                     3};
-    struct ph_buf keys = PH_BUF(SIZE_MAX);
-    struct ph_buf list = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(keys, SIZE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf list = PH_BUF(SIZE_MAX);
     ph_flat_row_put_values(&keys, key.at, key.count);
-    int result =
-        is_of_source
-            ? ph_migration_ask_list(m, PH_REQUEST_TABLE, 0, ph_bytes_str(table->name), &keys, &list)
-            : ph_table_read(table, &(struct ph_table_reading){m->target, 0, NULL, &list, m->err, &key});
-    result = result == PH_OK ? holders_parse(m, ph_buf_view(&list), out) : result;
-    ph_buf_fini(&keys);
-    ph_buf_wipe(&list);
-    return result;
+    PH_TRY(is_of_source
+               ? ph_migration_ask_list(m, PH_REQUEST_TABLE, 0, ph_bytes_str(table->name), &keys, &list)
+               : ph_table_read(table, &(struct ph_table_reading){m->target, 0, NULL, &list, m->err, &key}));
+    return holders_parse(m, ph_buf_view(&list), out);
 }
 
 static bool has_same_holders(const struct holders *one, const struct holders *other, bool ignores_removals)
@@ -139,15 +136,14 @@ static int read_lists(struct lists *l, int64_t now_ms, bool users_last)
     const size_t users = index_of("user");
     const size_t domains = index_of("domains");
     l->request->reads_names |= l->reads_all;
-    int result = l->request->reads_names ? ph_names_read(l->m) : PH_OK;
-    result =
-        result == PH_OK ? ph_share_lists_read(l->m, l->request->deltas, l->reads_all, &l->shares) : result;
-    for (size_t i = 0; result == PH_OK && i < ph_store_table_count; i++) {
+    PH_TRY(l->request->reads_names ? ph_names_read(l->m) : PH_OK);
+    PH_TRY(ph_share_lists_read(l->m, l->request->deltas, l->reads_all, &l->shares));
+    for (size_t i = 0; i < ph_store_table_count; i++) {
         const bool is_later = users_last && (i == users || i == domains);
-        result = is_due(l, i) && !is_later ? read_table(l, i, now_ms) : PH_OK;
+        PH_TRY(is_due(l, i) && !is_later ? read_table(l, i, now_ms) : PH_OK);
     }
-    result = result == PH_OK && users_last ? read_table(l, users, now_ms) : result;
-    return result == PH_OK && users_last ? read_table(l, domains, now_ms) : result;
+    PH_TRY(users_last ? read_table(l, users, now_ms) : PH_OK);
+    return users_last ? read_table(l, domains, now_ms) : PH_OK;
 }
 
 /* STORED are the holders in the target. */
@@ -186,23 +182,22 @@ static int write_table(struct lists *l, size_t index, int64_t now_ms, bool only_
 
 static int write_rows(struct lists *l, int64_t now_ms)
 {
-    int result = ph_share_lists_write(l->m, &l->shares);
-    for (size_t i = 0; result == PH_OK && i < ph_store_table_count; i++) {
-        result = write_table(l, i, now_ms, false);
+    PH_TRY(ph_share_lists_write(l->m, &l->shares));
+    for (size_t i = 0; i < ph_store_table_count; i++) {
+        PH_TRY(write_table(l, i, now_ms, false));
     }
-    return result;
+    return PH_OK;
 }
 
 /* Cassandra has no transactions. A mailbox gets its new owner only when that user exists, and settle.c recognizes the states between. */
 static int write_in_steps(struct lists *l, int64_t now_ms, const struct ph_succession *succession)
 {
-    int result = PH_OK;
     if (l->request->reads_names) {
-        result = write_table(l, index_of("domains"), now_ms, true);
-        result = result == PH_OK ? write_table(l, index_of("user"), now_ms, true) : result;
-        result = result == PH_OK ? ph_names_write(l->m, succession) : result;
+        PH_TRY(write_table(l, index_of("domains"), now_ms, true));
+        PH_TRY(write_table(l, index_of("user"), now_ms, true));
+        PH_TRY(ph_names_write(l->m, succession));
     }
-    return result == PH_OK ? write_rows(l, now_ms) : result;
+    return write_rows(l, now_ms);
 }
 
 static int write_in_one_commit(struct lists *l, int64_t now_ms, const struct ph_succession *succession)
@@ -232,7 +227,7 @@ static int write_lists(struct lists *l, int64_t now_ms, const struct holders *st
 {
     struct ph_migration *m = l->m;
     const size_t annotations = index_of("annotation");
-    struct holders copied = {0};
+    PH_LOCAL(holders_fini) struct holders copied = {0};
     int result =
         l->has_table[annotations] ? holders_parse(m, ph_buf_view(&l->tables[annotations]), &copied) : PH_OK;
     const struct ph_succession succession = {stored->states,
@@ -246,7 +241,6 @@ static int write_lists(struct lists *l, int64_t now_ms, const struct holders *st
     if (l->request->reads_names) {
         ph_replica_forget_names(m->replica);
     }
-    holders_fini(&copied);
     return result;
 }
 

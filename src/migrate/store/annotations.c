@@ -7,6 +7,7 @@
 
 #include "account/record_rows.h"
 #include "account/records.h"
+#include "base/local.h"
 #include "db/james_tables.h"
 #include "db/statement_ids.h"
 #include "mailbox/user/vacation.h"
@@ -88,27 +89,23 @@ static int convert_users(struct annotations *a)
     const bool has_vacation = ph_db_has_james_tables(db, PH_JAMES_VACATION);
     const bool has_scripts = ph_db_has_james_tables(db, PH_JAMES_SIEVE);
     struct ph_store_names page = {.count = has_vacation || has_scripts ? PH_STORE_PAGE_ROWS : 0};
-    struct ph_buf after = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_BUF(after, SIZE_MAX);
+    PH_LOCAL_ARENA(arena);
     if (has_vacation) {
         ph_array_push(&a->ignored, ph_record_rows_id(PH_RECORD_VACATION_INDEX, PH_BYTES("")));
     }
-    while (result == PH_OK && page.count == PH_STORE_PAGE_ROWS) {
+    while (page.count == PH_STORE_PAGE_ROWS) {
         ph_arena_reset(&arena);
-        result = ph_store_user_page(db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena, &page,
-                                    a->reading->err);
-        for (size_t i = 0; result == PH_OK && i < page.count; i++) {
-            result = has_vacation ? convert_vacation(a, page.list[i], &arena) : PH_OK;
-            result = result == PH_OK && has_scripts ? convert_scripts(a, page.list[i], &arena) : result;
+        PH_TRY(ph_store_user_page(db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena, &page,
+                                  a->reading->err));
+        for (size_t i = 0; i < page.count; i++) {
+            PH_TRY(has_vacation ? convert_vacation(a, page.list[i], &arena) : PH_OK);
+            PH_TRY(has_scripts ? convert_scripts(a, page.list[i], &arena) : PH_OK);
             ph_buf_clear(&after);
             ph_buf_bytes(&after, page.list[i]);
         }
     }
-    ph_buf_fini(&after);
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* ---- The table ---- */

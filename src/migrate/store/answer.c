@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Answers the requests of a migration (migrate/store/migration-private.h) from an open store. */
+#include "base/local.h"
 #include "db/separator.h"
 #include "mailbox/deleter/deleter.h"
 #include "mailbox/tree/catalog.h"
@@ -34,8 +35,8 @@ static int describe(const struct ph_migration_store *store, struct ph_buf *out, 
 /* Appends the record of PH_CHANGES_TYPES. The marker is read last, so that it is not older than the position. */
 static int put_changes(const struct ph_change_search *search, struct ph_buf *out)
 {
-    struct ph_buf tables = PH_BUF(SIZE_MAX);
-    struct ph_buf marker = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(tables, SIZE_MAX);
+    PH_LOCAL_BUF(marker, SIZE_MAX);
     const int result = ph_standby_marker(search->store->db, &marker, search->err);
     for (size_t i = 0; i < ph_store_table_count; i++) {
         ph_flat_row_put(&tables, ph_text_str(ph_store_tables[i].name), ph_text_str(ph_store_tables[i].types),
@@ -45,8 +46,6 @@ static int put_changes(const struct ph_change_search *search, struct ph_buf *out
                     ph_blob(ph_buf_view(&marker)), ph_blob(ph_buf_view(&search->position)),
                     ph_i64(search->flags), ph_blob(ph_buf_view(&tables)),
                     ph_blob(ph_buf_view(&search->mailboxes)), ph_i64(search->serial));
-    ph_buf_fini(&tables);
-    ph_buf_fini(&marker);
     return result;
 }
 
@@ -93,9 +92,9 @@ static int read_rows(const struct ph_table *table, const struct ph_table_reading
         return ph_mailboxes_read_of(r->store, r->key->at[0].bytes, r->out, r->err);
     }
     size_t recovered;
-    const int result = ph_catalog_recover_all(r->store->mailboxes, &recovered,
-                                              r->err); /* the copy reads the index by name */
-    return result == PH_OK ? ph_mailboxes_read(r->store, true, r->out, r->err) : result;
+    PH_TRY(ph_catalog_recover_all(r->store->mailboxes, &recovered,
+                                  r->err)); /* the copy reads the index by name */
+    return ph_mailboxes_read(r->store, true, r->out, r->err);
 }
 
 struct member_reading {
@@ -118,11 +117,9 @@ static int read_key(const struct ph_table *table, enum ph_table_key kind, const 
     if (kind != PH_KEY_USER || !ph_bytes_starts(r->key->at[0].bytes, PH_BYTES("@"))) {
         return read_rows(table, r);
     }
-    const int result = table != NULL && table->has_domain_rows ? read_rows(table, r) : PH_OK;
-    return result == PH_OK
-               ? ph_store_user_each(r->store->db, ph_bytes_from(r->key->at[0].bytes, 1), PH_BYTES(""),
-                                    read_member, &(struct member_reading){table, *r}, r->err)
-               : result;
+    PH_TRY(table != NULL && table->has_domain_rows ? read_rows(table, r) : PH_OK);
+    return ph_store_user_each(r->store->db, ph_bytes_from(r->key->at[0].bytes, 1), PH_BYTES(""), read_member,
+                              &(struct member_reading){table, *r}, r->err);
 }
 
 /* Some rows can be found by their keys only through the account index. */
@@ -133,25 +130,25 @@ static int read_list(const struct ph_table *table, struct ph_bytes keys, struct 
     /* One partition of annotations needs no index. */
     bool has_index = kind == PH_KEY_ANNOTATIONS && ph_db_traits(reading.store->db)->is_local &&
                      ph_flat_row_take(&rest).len > 0 && rest.len == 0;
-    int result = !has_index && keys.len > 0 && kind != PH_KEY_NONE
-                     ? ph_store_index_is_complete(reading.store->db, &has_index, reading.err)
-                     : PH_OK;
+    if (!has_index && keys.len > 0 && kind != PH_KEY_NONE) {
+        PH_TRY(ph_store_index_is_complete(reading.store->db, &has_index, reading.err));
+    }
     if (!has_index) {
         /* A copy deletes no audit records, and reads only the recent ones. */
-        if (result == PH_OK && (table == NULL || !ph_table_is_audit(table))) {
-            result = ph_source_check_table(reading.store, table == NULL ? "mailboxPathV3" : table->name,
-                                           reading.err);
+        if (table == NULL || !ph_table_is_audit(table)) {
+            PH_TRY(ph_source_check_table(reading.store, table == NULL ? "mailboxPathV3" : table->name,
+                                         reading.err));
         }
-        return result == PH_OK ? read_rows(table, &reading) : result;
+        return read_rows(table, &reading);
     }
     struct ph_flat_row key;
     reading.key = &key;
-    while (result == PH_OK && keys.len > 0) {
-        result = ph_flat_row_decode(ph_flat_row_take(&keys), kind == PH_KEY_ANNOTATIONS ? "utt" : "t", &key,
-                                    reading.err);
-        result = result == PH_OK ? read_key(table, kind, &reading) : result;
+    while (keys.len > 0) {
+        PH_TRY(ph_flat_row_decode(ph_flat_row_take(&keys), kind == PH_KEY_ANNOTATIONS ? "utt" : "t", &key,
+                                  reading.err));
+        PH_TRY(read_key(table, kind, &reading));
     }
-    return result;
+    return PH_OK;
 }
 
 static int read_table(struct ph_bytes name, struct ph_bytes keys, struct ph_table_reading reading)
@@ -168,33 +165,27 @@ static bool was_replaced(struct ph_db *db, const struct ph_mailbox_row *asked)
     struct ph_mailbox_row by_name = *asked;
     struct ph_mailbox_row by_id = *asked;
     struct ph_error cause = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const bool is_other =
-        ph_db_traits(db)->is_local && ph_store_mailbox_get_by_id(db, &arena, &by_id, &cause) == PH_OK &&
-        by_id.uid_validity != asked->uid_validity &&
-        (ph_store_mailbox_get(db, &by_name, &cause) != PH_OK || by_name.uid_validity != asked->uid_validity);
-    ph_arena_fini(&arena);
-    return is_other;
+    PH_LOCAL_ARENA(arena);
+    return ph_db_traits(db)->is_local && ph_store_mailbox_get_by_id(db, &arena, &by_id, &cause) == PH_OK &&
+           by_id.uid_validity != asked->uid_validity &&
+           (ph_store_mailbox_get(db, &by_name, &cause) != PH_OK ||
+            by_name.uid_validity != asked->uid_validity);
 }
 
 static int read_snapshot(const struct ph_migration_store *store, struct ph_bytes bytes, bool is_final,
                          struct ph_buf *out, struct ph_error *err)
 {
     struct ph_flat_row record;
-    int result = ph_flat_row_decode(ph_flat_row_take(&bytes), PH_MAILBOX_TYPES, &record, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_flat_row_decode(ph_flat_row_take(&bytes), PH_MAILBOX_TYPES, &record, err));
     const struct ph_mailbox_row mailbox = ph_mailbox_of_record(&record);
-    result =
-        ph_snapshot_read(store, &mailbox, is_final ? PH_SNAPSHOT_FINAL : PH_SNAPSHOT_LIVE, bytes, out, err);
+    PH_TRY(
+        ph_snapshot_read(store, &mailbox, is_final ? PH_SNAPSHOT_FINAL : PH_SNAPSHOT_LIVE, bytes, out, err));
     /* The target must not put another person's mail into it. It skips a snapshot without lists, and the journal has the change. */
-    if (result == PH_OK && was_replaced(store->db, &mailbox)) {
+    if (was_replaced(store->db, &mailbox)) {
         ph_buf_clear(out);
         ph_flat_row_put(out, ph_blob(ph_bytes_of((uint8_t[PH_DIGEST_BYTES]){0}, PH_DIGEST_BYTES)));
     }
-    return result;
+    return PH_OK;
 }
 
 static int continue_check(const struct ph_migration_store *store, struct ph_buf *out, struct ph_error *err)
@@ -222,11 +213,9 @@ static int read_content(const struct ph_migration_store *store, struct ph_bytes 
 {
     struct ph_place places[PH_CONTENT_BATCH_MAX];
     size_t count = 0;
-    const int result = take_batch(bytes, places, sizeof places[0], &count, err);
-    return result == PH_OK
-               ? ph_content_read(store, places, count, wants_content ? PH_READ_CONTENT : PH_READ_DIGESTS,
-                                 write, ctx, err)
-               : result;
+    PH_TRY(take_batch(bytes, places, sizeof places[0], &count, err));
+    return ph_content_read(store, places, count, wants_content ? PH_READ_CONTENT : PH_READ_DIGESTS, write,
+                           ctx, err);
 }
 
 static int note_holder(size_t index, const struct ph_message_state *state, void *ctx)
@@ -240,13 +229,12 @@ static int note_holder(size_t index, const struct ph_message_state *state, void 
 /* A store that was restored between two requests of a pass must not confirm that newer mail is gone. */
 static int check_marker(const struct ph_migration_store *store, int64_t expected, struct ph_error *err)
 {
-    struct ph_buf marker = PH_BUF(SIZE_MAX);
-    int result = ph_standby_marker(store->db, &marker, err);
-    if (result == PH_OK && ph_standby_marker_digest(ph_buf_view(&marker)) != expected) {
-        result = ph_fail(err, PH_ECONFLICT, "it was restored from a backup during the pass");
+    PH_LOCAL_BUF(marker, SIZE_MAX);
+    PH_TRY(ph_standby_marker(store->db, &marker, err));
+    if (ph_standby_marker_digest(ph_buf_view(&marker)) != expected) {
+        return ph_fail(err, PH_ECONFLICT, "it was restored from a backup during the pass");
     }
-    ph_buf_fini(&marker);
-    return result;
+    return PH_OK;
 }
 
 static int read_holders(const struct ph_migration_store *store, struct ph_bytes bytes, struct ph_buf *out,
@@ -284,47 +272,43 @@ int ph_migration_answer(const struct ph_migration_store *store, struct ph_bytes 
 {
     enum { PIECE_BYTES = 65536 };
     struct ph_flat_row record;
-    struct ph_buf out = PH_BUF(SIZE_MAX);
-    int result = ph_flat_row_decode(request, PH_REQUEST_TYPES, &record, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_LOCAL(ph_buf_wipe) struct ph_buf out = PH_BUF(SIZE_MAX);
+    PH_TRY(ph_flat_row_decode(request, PH_REQUEST_TYPES, &record, err));
     const int64_t kind = record.at[0].i64;
     const int64_t number = record.at[1].i64;
     const struct ph_bytes bytes = record.at[2].bytes;
     if (kind == PH_REQUEST_DESCRIPTION) {
-        result = describe(store, &out, err);
+        PH_TRY(describe(store, &out, err));
     } else if (kind == PH_REQUEST_CHANGES) {
-        result = read_changes(store, bytes, &out, err);
+        PH_TRY(read_changes(store, bytes, &out, err));
     } else if (kind == PH_REQUEST_HOLDERS) {
-        result = read_holders(store, bytes, &out, err);
-        result = result == PH_OK && number != 0 ? check_marker(store, number, err) : result;
+        PH_TRY(read_holders(store, bytes, &out, err));
+        PH_TRY(number != 0 ? check_marker(store, number, err) : PH_OK);
     } else if (kind == PH_REQUEST_TABLE) {
-        result =
-            read_table(bytes, record.at[3].bytes, (struct ph_table_reading){store, number, NULL, &out, err});
+        PH_TRY(
+            read_table(bytes, record.at[3].bytes, (struct ph_table_reading){store, number, NULL, &out, err}));
     } else if (kind == PH_REQUEST_MAILBOXES) {
-        result = read_list(NULL, record.at[3].bytes, (struct ph_table_reading){store, 0, NULL, &out, err});
+        PH_TRY(read_list(NULL, record.at[3].bytes, (struct ph_table_reading){store, 0, NULL, &out, err}));
     } else if (kind == PH_REQUEST_SHARES) {
-        result = ph_share_lists_answer(store, bytes, &out, err);
+        PH_TRY(ph_share_lists_answer(store, bytes, &out, err));
     } else if (kind == PH_REQUEST_CHECK) {
-        result = continue_check(store, &out, err);
+        PH_TRY(continue_check(store, &out, err));
     } else if (kind == PH_REQUEST_SNAPSHOT) {
-        result = read_snapshot(store, bytes, number != 0, &out, err);
+        PH_TRY(read_snapshot(store, bytes, number != 0, &out, err));
     } else if (kind == PH_REQUEST_CONTENT || kind == PH_REQUEST_DIGESTS) {
-        result = read_content(store, bytes, kind == PH_REQUEST_CONTENT, write, ctx, err);
+        PH_TRY(read_content(store, bytes, kind == PH_REQUEST_CONTENT, write, ctx, err));
     } else if (kind == PH_REQUEST_QUEUE || kind == PH_REQUEST_QUEUE_CONTENT) {
-        result = ph_queue_answer(store, kind, bytes, &out, err);
+        PH_TRY(ph_queue_answer(store, kind, bytes, &out, err));
     } else {
-        result = ph_fail(err, PH_EINVALID, "unknown request %lld: upgrade the older of the two programs",
-                         (long long)kind);
+        return ph_fail(err, PH_EINVALID, "unknown request %lld: upgrade the older of the two programs",
+                       (long long)kind);
     }
-    if (result == PH_OK && out.has_overflowed) {
-        result = ph_fail(err, PH_ELIMIT, "the response does not fit in memory");
+    if (out.has_overflowed) {
+        return ph_fail(err, PH_ELIMIT, "the response does not fit in memory");
     }
-    for (size_t at = 0; result == PH_OK && at < out.len; at += PIECE_BYTES) {
-        result = write(
-            ctx, ph_bytes_of(out.ptr + at, out.len - at < PIECE_BYTES ? out.len - at : PIECE_BYTES), err);
+    for (size_t at = 0; at < out.len; at += PIECE_BYTES) {
+        PH_TRY(write(ctx, ph_bytes_of(out.ptr + at, out.len - at < PIECE_BYTES ? out.len - at : PIECE_BYTES),
+                     err));
     }
-    ph_buf_wipe(&out);
-    return result;
+    return PH_OK;
 }

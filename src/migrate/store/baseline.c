@@ -9,6 +9,7 @@
 
 #include <openssl/crypto.h>
 
+#include "base/local.h"
 #include "mailbox/maildrop/listing.h"
 #include "migrate/store/migration-private.h"
 #include "migrate/store/queued.h"
@@ -69,10 +70,9 @@ static struct ph_bytes chunk_name(const struct head *head, uint64_t number, stru
 static int write_rows(struct ph_db *db, struct head *head, const struct ph_bytes *keys, struct ph_error *err)
 {
     const int64_t now_ms = (int64_t)(ph_real_us(&ph_clock_system) / 1000);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     int result = PH_OK;
-    ph_arena_init(&arena, 0);
     for (size_t at = 0; result == PH_OK && keys != NULL && at < keys->len; at += CHUNK_BYTES) {
         const struct ph_task_progress row = {ph_bytes_first(ph_bytes_from(*keys, at), CHUNK_BYTES),
                                              PH_BYTES("")};
@@ -88,7 +88,6 @@ static int write_rows(struct ph_db *db, struct head *head, const struct ph_bytes
         ph_store_task_progress_put(&plan, ph_bytes_str(head->name), &row, now_ms);
         result = ph_db_apply(db, &plan, err);
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -96,24 +95,19 @@ static int write_rows(struct ph_db *db, struct head *head, const struct ph_bytes
 static int read_head(struct ph_db *db, struct head *head, struct ph_error *err)
 {
     struct ph_checkpoint checkpoint;
-    int result = ph_checkpoint_get(db, NULL, &checkpoint, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_checkpoint_get(db, NULL, &checkpoint, err));
     struct ph_task_progress row = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    result = checkpoint.state == PH_MIGRATION_COPYING && strcmp(head->name, HEAD_NAME) == 0
-                 ? ph_fail(err, PH_EINVALID, "this store is still a copy: promote it first")
-                 : ph_store_task_progress_get(db, ph_bytes_str(head->name), &arena, &row, err);
-    if (result == PH_OK && row.position.len == sizeof head->source &&
-        ph_bytes_to_u64(row.state, &head->chunks)) {
-        memcpy(head->source, row.position.ptr, row.position.len);
-    } else if (result == PH_OK) {
-        result = ph_fail(err, PH_ECORRUPT, "the record of the promotion is damaged");
+    PH_LOCAL_ARENA(arena);
+    if (checkpoint.state == PH_MIGRATION_COPYING && strcmp(head->name, HEAD_NAME) == 0) {
+        return ph_fail(err, PH_EINVALID, "this store is still a copy: promote it first");
     }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_store_task_progress_get(db, ph_bytes_str(head->name), &arena, &row, err));
+    if (row.position.len == sizeof head->source && ph_bytes_to_u64(row.state, &head->chunks)) {
+        memcpy(head->source, row.position.ptr, row.position.len);
+    } else {
+        return ph_fail(err, PH_ECORRUPT, "the record of the promotion is damaged");
+    }
+    return PH_OK;
 }
 
 static int fail_without_head(struct ph_error *err)
@@ -142,21 +136,19 @@ static int read_keys(struct ph_db *db, const struct head *head, ph_migration_wri
                      struct ph_error *err)
 {
     enum { PIECE_BYTES = 65536 };
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     int result = PH_OK;
-    ph_arena_init(&arena, 0);
     for (uint64_t i = 0; result == PH_OK && i < head->chunks; i++) {
         struct ph_task_progress row = {0};
         ph_arena_reset(&arena);
         result = ph_store_task_progress_get(db, chunk_name(head, i, &arena), &arena, &row, err);
         if (result == PH_ENOTFOUND || row.position.len % KEY_BYTES != 0) {
-            result = ph_fail(err, PH_ECORRUPT, "the record of the promotion is damaged");
+            return ph_fail(err, PH_ECORRUPT, "the record of the promotion is damaged");
         }
         for (size_t at = 0; result == PH_OK && at < row.position.len; at += PIECE_BYTES) {
             result = write(ctx, ph_bytes_first(ph_bytes_from(row.position, at), PIECE_BYTES), err);
         }
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -220,13 +212,12 @@ static int put_messages(const struct ph_migration_store *store, const struct ph_
                         struct ph_buf *keys, uint64_t *newest_us, struct ph_error *err)
 {
     const uint64_t now_us = ph_real_us(store->clock);
-    struct ph_pop3_entry *entries = NULL;
-    struct ph_pop3_uidls uidls = {0};
+    PH_LOCAL_HEAP struct ph_pop3_entry *entries = NULL;
+    PH_LOCAL(ph_pop3_uidls_free) struct ph_pop3_uidls uidls = {0};
     struct ph_uuid first_id;
     size_t count = 0;
-    const int result =
-        ph_listing_read(store->mailboxes, mailbox, SIZE_MAX, &entries, &count, &uidls, NULL, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_listing_read(store->mailboxes, mailbox, SIZE_MAX, &entries, &count, &uidls, NULL, err));
+    for (size_t i = 0; i < count; i++) {
         const struct ph_uuid *id = &entries[i].message_id;
         const uint64_t time_us = ph_uuid_is_time(id) ? ph_uuid_unix_us(id) : 0;
         *newest_us = time_us > *newest_us && time_us <= now_us ? time_us : *newest_us;
@@ -235,9 +226,7 @@ static int put_messages(const struct ph_migration_store *store, const struct ph_
             ph_baseline_put(keys, PH_BASELINE_MESSAGE, ph_baseline_name(&first_id));
         }
     }
-    ph_pop3_uidls_free(&uidls);
-    free(entries);
-    return result;
+    return PH_OK;
 }
 
 /* A restored queue is a copy too: the replaced store may have sent its messages. */
@@ -295,17 +284,14 @@ int ph_baseline_record_restore(const struct ph_migration_store *store, const cha
                                struct ph_error *err)
 {
     struct head head = {RESTORE_HEAD_NAME};
-    struct ph_buf list = PH_BUF(SIZE_MAX);
-    struct ph_flat_rows mailboxes = {0};
+    PH_LOCAL_BUF(list, SIZE_MAX);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows mailboxes = {0};
     uint64_t newest_us = 0;
     size_t len = 0;
-    int result = OPENSSL_hexstr2buf_ex(head.source, sizeof head.source, &len, source, '\0') == 1
-                     ? ph_mailboxes_read(store, false, &list, err)
-                     : ph_fail(err, PH_EINVALID, "the identity of the replaced store is malformed");
-    result = result == PH_OK ? ph_flat_rows_index(&mailboxes, ph_buf_view(&list), PH_MAILBOX_TYPES, 1, err)
-                             : result;
-    result = result == PH_OK ? record(store, head, &mailboxes, &newest_us, err) : result;
-    ph_flat_rows_fini(&mailboxes);
-    ph_buf_fini(&list);
-    return result;
+    if (OPENSSL_hexstr2buf_ex(head.source, sizeof head.source, &len, source, '\0') != 1) {
+        return ph_fail(err, PH_EINVALID, "the identity of the replaced store is malformed");
+    }
+    PH_TRY(ph_mailboxes_read(store, false, &list, err));
+    PH_TRY(ph_flat_rows_index(&mailboxes, ph_buf_view(&list), PH_MAILBOX_TYPES, 1, err));
+    return record(store, head, &mailboxes, &newest_us, err);
 }

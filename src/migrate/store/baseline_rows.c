@@ -4,6 +4,7 @@
 
 #include "account/identity.h"
 #include "account/record_rows.h"
+#include "base/local.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/migration-private.h"
 
@@ -83,25 +84,21 @@ static int put_accounts(const struct ph_migration_store *store, const struct ph_
 
 int ph_baseline_put_rows(const struct ph_migration_store *store, struct ph_buf *keys, struct ph_error *err)
 {
-    struct ph_buf scratch = PH_BUF(SIZE_MAX);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < SUBJECT_COUNT; i++) {
-        struct ph_buf list = PH_BUF(SIZE_MAX);
-        struct ph_flat_rows rows = {0};
-        result = read_rows(store, &subjects[i], &list, err);
-        result = result == PH_OK ? index_rows(&subjects[i], &list, &rows, err) : result;
-        for (size_t k = 0; result == PH_OK && k < rows.list.count; k++) {
+    PH_LOCAL(ph_buf_wipe) struct ph_buf scratch = PH_BUF(SIZE_MAX);
+    for (size_t i = 0; i < SUBJECT_COUNT; i++) {
+        PH_LOCAL(ph_buf_wipe) struct ph_buf list = PH_BUF(SIZE_MAX);
+        PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows rows = {0};
+        PH_TRY(read_rows(store, &subjects[i], &list, err));
+        PH_TRY(index_rows(&subjects[i], &list, &rows, err));
+        for (size_t k = 0; k < rows.list.count; k++) {
             const struct ph_flat_row row = ph_flat_rows_at(&rows, k);
             ph_baseline_put(keys, PH_BASELINE_ROW, name_of(&subjects[i], &row, &scratch));
         }
-        if (result == PH_OK && strcmp(subjects[i].table, "user") == 0) {
-            result = put_accounts(store, &rows, keys, err);
+        if (strcmp(subjects[i].table, "user") == 0) {
+            PH_TRY(put_accounts(store, &rows, keys, err));
         }
-        ph_flat_rows_fini(&rows);
-        ph_buf_wipe(&list);
     }
-    ph_buf_wipe(&scratch);
-    return result;
+    return PH_OK;
 }
 
 int ph_baseline_read_table(const struct ph_migration_store *store, struct ph_bytes table, struct ph_buf *out,

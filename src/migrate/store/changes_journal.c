@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "db/change_journal.h"
 #include "migrate/store/changes.h"
 #include "store/mailbox/counter.h"
@@ -130,8 +131,8 @@ static int read_messages(struct finding *f)
 /* The counters are read after the rows, so that they cover them. */
 static int put_mailbox(struct ph_change_search *s, const struct change *changes, size_t count)
 {
-    struct ph_buf present = PH_BUF(SIZE_MAX);
-    struct ph_buf gone = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(present, SIZE_MAX);
+    PH_LOCAL_BUF(gone, SIZE_MAX);
     bool needs_listing = false;
     uint64_t uid = 0;
     uint64_t modseq = 0;
@@ -143,25 +144,22 @@ static int put_mailbox(struct ph_change_search *s, const struct change *changes,
     ph_flat_row_put(&s->mailboxes, ph_uuid_value(&changes->mailbox), ph_i64((int64_t)uid + 1),
                     ph_i64(modseq > 0 ? (int64_t)modseq : 1), ph_i64(needs_listing),
                     ph_blob(ph_buf_view(&present)), ph_blob(ph_buf_view(&gone)));
-    ph_buf_fini(&present);
-    ph_buf_fini(&gone);
     return result;
 }
 
 static int put_mailboxes(struct finding *f)
 {
     struct change *changes = f->changes.items;
-    int result = PH_OK;
     if (f->changes.count > 1) {
         qsort(changes, f->changes.count, sizeof *changes, ph_compare_ids);
     }
-    for (size_t first = 0, end = 0; result == PH_OK && first < f->changes.count; first = end) {
+    for (size_t first = 0, end = 0; first < f->changes.count; first = end) {
         while (end < f->changes.count && ph_uuid_eq(&changes[end].mailbox, &changes[first].mailbox)) {
             end++;
         }
-        result = put_mailbox(f->search, changes + first, end - first);
+        PH_TRY(put_mailbox(f->search, changes + first, end - first));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- The request ---- */
@@ -202,7 +200,7 @@ static int read_changes(struct finding *f, const struct ph_change_journal_page *
  * store that went back counts no further, so this remains true. */
 static int count_position(struct ph_change_search *s, struct ph_arena *arena)
 {
-    struct ph_buf name = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(name, SIZE_MAX);
     struct ph_task_progress row = {0};
     struct ph_error cause = {0};
     uint64_t serial = 0;
@@ -226,7 +224,6 @@ static int count_position(struct ph_change_search *s, struct ph_arena *arena)
         /* A source that cannot write needs its mirror more than ever. */
         s->serial += ph_db_apply(s->store->db, &plan, &cause) == PH_OK ? 1 : 0;
     }
-    ph_buf_fini(&name);
     return result == PH_OK ? PH_OK : ph_fail(s->err, result, "%s", cause.text);
 }
 

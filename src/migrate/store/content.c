@@ -4,6 +4,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/spool_pool.h"
 #include "migrate/store/migration-private.h"
@@ -121,15 +122,14 @@ static int describe(struct reading *r, const struct ph_place *place, struct ph_m
 
 static int pass_content(struct reading *r, ph_migration_write *write, void *ctx, struct ph_error *err)
 {
-    int result = PH_OK;
-    for (uint64_t at = 0; result == PH_OK && at < r->content.size; at += PIECE_BYTES) {
+    for (uint64_t at = 0; at < r->content.size; at += PIECE_BYTES) {
         const size_t len = r->content.size - at < PIECE_BYTES ? (size_t)(r->content.size - at) : PIECE_BYTES;
         ph_buf_clear(&r->piece);
         uint8_t *piece = ph_buf_reserve(&r->piece, len);
-        result = ph_spool_read(&r->content, at, piece, len, err);
-        result = result == PH_OK ? write(ctx, ph_bytes_of(piece, len), err) : result;
+        PH_TRY(ph_spool_read(&r->content, at, piece, len, err));
+        PH_TRY(write(ctx, ph_bytes_of(piece, len), err));
     }
-    return result;
+    return PH_OK;
 }
 
 /* Reads the rows of each mailbox together. */
@@ -137,15 +137,14 @@ static int read_states(struct reading *r, const struct ph_place *places, size_t 
                        struct ph_message_state *out_states, struct ph_error *err)
 {
     struct ph_uuid *ids = ph_arena_alloc(&r->arena, (count + 1) * sizeof *ids);
-    int result = PH_OK;
-    for (size_t first = 0, end = 0; result == PH_OK && first < count; first = end) {
+    for (size_t first = 0, end = 0; first < count; first = end) {
         for (; end < count && ph_uuid_eq(&places[end].mailbox, &places[first].mailbox); end++) {
             ids[end] = places[end].message;
         }
-        result = ph_store_message_state_get(r->store->db, &places[first].mailbox, ids + first, end - first,
-                                            &r->arena, out_states + first, err);
+        PH_TRY(ph_store_message_state_get(r->store->db, &places[first].mailbox, ids + first, end - first,
+                                          &r->arena, out_states + first, err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_content_read(const struct ph_migration_store *store, const struct ph_place *places, size_t count,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Raises the UID and MODSEQ counters of a mailbox in the target. */
+#include "base/local.h"
 #include "migrate/store/migration-private.h"
 #include "store/cluster/allotment.h"
 #include "store/mailbox/counter.h"
@@ -17,10 +18,10 @@ static int raise_deferred(const struct raising *s, struct ph_plan *plan)
     struct ph_db *db = s->m->target->db;
     struct ph_allotment *before = ph_arena_zalloc(plan->arena, 2 * sizeof *before);
     struct ph_allotment *after = before + 1;
-    const int result = ph_store_allotment_get(db, s->mailbox, plan->arena, before, s->m->err);
+    PH_TRY(ph_store_allotment_get(db, s->mailbox, plan->arena, before, s->m->err));
     const bool is_unused = s->uid_next == 1 && s->modseq == 1;
-    if (result != PH_OK || is_unused || (before->modseq >= s->modseq && before->uid_next >= s->uid_next)) {
-        return result;
+    if (is_unused || (before->modseq >= s->modseq && before->uid_next >= s->uid_next)) {
+        return PH_OK;
     }
     after->modseq = s->modseq;
     after->uid_next = s->uid_next;
@@ -34,10 +35,9 @@ static int raise_counter(const struct raising *s, enum ph_counter counter, uint6
 {
     uint64_t stored = 0;
     bool exists = false;
-    const int result =
-        ph_store_counter_get(s->m->target->db, counter, s->mailbox, &stored, &exists, s->m->err);
-    if (result != PH_OK || stored >= number) {
-        return result;
+    PH_TRY(ph_store_counter_get(s->m->target->db, counter, s->mailbox, &stored, &exists, s->m->err));
+    if (stored >= number) {
+        return PH_OK;
     }
     ph_store_counter_advance(plan, counter, s->mailbox, stored, number);
     return ph_migration_flush(s->m, plan);
@@ -55,20 +55,17 @@ int ph_counters_raise(struct ph_migration *m, const struct ph_uuid *mailbox, uin
 {
     const struct raising *s = &(struct raising){m, mailbox, uid_next, modseq};
     const struct ph_db_traits *traits = ph_db_traits(s->m->target->db);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     if (traits->is_local) {
         ph_counters_put(&plan, mailbox, uid_next, modseq);
-        result = ph_migration_flush(s->m, &plan);
+        PH_TRY(ph_migration_flush(s->m, &plan));
     } else if (traits->is_deferred) {
-        result = raise_deferred(s, &plan);
+        PH_TRY(raise_deferred(s, &plan));
     } else if (s->m->target_has_uids) {
-        result = raise_counter(s, PH_COUNTER_UID, s->uid_next - 1, &plan);
-        result = result == PH_OK ? raise_counter(s, PH_COUNTER_MODSEQ, s->modseq, &plan) : result;
+        PH_TRY(raise_counter(s, PH_COUNTER_UID, s->uid_next - 1, &plan));
+        PH_TRY(raise_counter(s, PH_COUNTER_MODSEQ, s->modseq, &plan));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }

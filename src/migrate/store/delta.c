@@ -3,6 +3,7 @@
  * Applies the changes that a source reports, without listing the mailboxes. One plan carries the counters and flags of all of them,
  * and new messages are copied in batches that span them. That needs a local target: any other gets the changed mailboxes compared.
  */
+#include "base/local.h"
 #include "mailbox/view/view.h"
 #include "migrate/store/pass.h"
 #include "store/message/pop3_metadata.h"
@@ -44,7 +45,7 @@ static int read_target(struct applying *a, const struct ph_uuid *mailbox, const 
                        struct ph_message_state *out_state, struct ph_flat_row *out_listed)
 {
     struct ph_migration *m = a->m;
-    struct ph_buf record = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(record, SIZE_MAX);
     struct ph_bytes uidl = {0};
     ph_arena_reset(&a->arena);
     int result = ph_store_message_state_get(m->target->db, mailbox, id, 1, &a->arena, out_state, m->err);
@@ -56,7 +57,6 @@ static int read_target(struct applying *a, const struct ph_uuid *mailbox, const 
         result = ph_flat_row_decode(ph_arena_bytes(&a->arena, ph_buf_view(&record)), PH_LISTED_TYPES,
                                     out_listed, m->err);
     }
-    ph_buf_fini(&record);
     return result;
 }
 
@@ -71,10 +71,7 @@ static int compare_message(struct applying *a, const struct ph_mailbox_row *mail
         a->needs_listing = true; /* the target assigns them */
         return PH_OK;
     }
-    const int result = read_target(a, &mailbox->id, &source[PH_LISTED_ID].uuid, &state, &found);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(read_target(a, &mailbox->id, &source[PH_LISTED_ID].uuid, &state, &found));
     if (!state.exists || source[PH_LISTED_UID].i64 != target[PH_LISTED_UID].i64 ||
         !ph_bytes_eq(source[PH_LISTED_UIDL].bytes, target[PH_LISTED_UIDL].bytes)) {
         if (state.exists) {
@@ -98,8 +95,8 @@ static int apply_mailbox(struct applying *a, const struct ph_mailbox_row *mailbo
 {
     struct ph_migration *m = a->m;
     const uint64_t modseq = (uint64_t)delta[PH_DELTA_MODSEQ].i64;
-    struct ph_flat_rows messages = {0};
-    struct ph_flat_rows gone = {0};
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows messages = {0};
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows gone = {0};
     a->replaced.count = 0;
     int result = ph_listed_decode(delta[PH_DELTA_MESSAGES].bytes, &messages, m->err);
     result = result == PH_OK ? ph_flat_rows_index(&gone, delta[PH_DELTA_GONE].bytes, "u", 1, m->err) : result;
@@ -125,8 +122,6 @@ static int apply_mailbox(struct applying *a, const struct ph_mailbox_row *mailbo
         result =
             result == PH_OK ? ph_messages_evict(m, mailbox, a->replaced.items, a->replaced.count) : result;
     }
-    ph_flat_rows_fini(&messages);
-    ph_flat_rows_fini(&gone);
     return result;
 }
 
@@ -139,7 +134,7 @@ struct changed_mailbox {
 static int apply_all(struct applying *a, struct changed_mailbox *mailboxes, size_t count)
 {
     struct ph_migration *m = a->m;
-    struct ph_buf skipped = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(skipped, SIZE_MAX);
     int result = PH_OK;
     m->pass->position.is_unfinished = true;
     ph_position_put(m, &a->plan);
@@ -150,9 +145,7 @@ static int apply_all(struct applying *a, struct changed_mailbox *mailboxes, size
     }
     result = result == PH_OK ? ph_migration_flush(m, &a->plan) : result;
     result = result == PH_OK ? ph_messages_copy(m, NULL, &a->missing, &skipped) : result;
-    result = result == PH_OK ? ph_messages_verify(m, NULL, &a->present) : result;
-    ph_buf_fini(&skipped);
-    return result;
+    return result == PH_OK ? ph_messages_verify(m, NULL, &a->present) : result;
 }
 
 /* *OUT_IS_DONE is false if the target is not as the changes presume. A comparison then corrects or reports that. */
@@ -183,7 +176,7 @@ static int try_deltas(struct ph_migration *m, struct changed_mailbox *mailboxes,
 int ph_deltas_apply(struct ph_migration *m, const struct ph_flat_rows *deltas, bool verifies_present,
                     bool *out_has_ignored, bool *is_exact)
 {
-    PH_ARRAY(struct changed_mailbox) mailboxes = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct changed_mailbox) mailboxes = {0};
     int result = PH_OK;
     *out_has_ignored = false;
     *is_exact &= ph_db_traits(m->target->db)->is_local;
@@ -210,6 +203,5 @@ int ph_deltas_apply(struct ph_migration *m, const struct ph_flat_rows *deltas, b
         }
         result = !*is_exact || one->needs_listing ? ph_mailbox_sync(m, &one->row) : PH_OK;
     }
-    ph_array_fini(&mailboxes);
     return result;
 }

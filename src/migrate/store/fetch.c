@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "migrate/store/migration-private.h"
 #include "migrate/store/protocol.h"
 #include "migrate/store/queued.h"
@@ -47,10 +48,7 @@ static int take_queued(struct answer *answer, struct ph_error *err)
 static int check_stored(const struct answer *answer, struct ph_error *err)
 {
     struct ph_flat_row row;
-    const int result = ph_content_decode(ph_buf_view(&answer->record), &row, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_content_decode(ph_buf_view(&answer->record), &row, err));
     if (row.at[PH_CONTENT_ERROR].type != PH_VALUE_NULL) {
         return ph_fail(err, PH_ECORRUPT, "the other copy is damaged too");
     }

@@ -9,6 +9,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/name.h"
@@ -105,13 +106,10 @@ static uint64_t higher(const struct ph_flat_row *one, const struct ph_flat_row *
 int ph_target_list(struct ph_migration *m, const struct ph_mailbox_row *mailbox, struct ph_buf *answer,
                    struct ph_flat_row *out_snapshot, struct ph_flat_rows *out_messages)
 {
-    int result = ph_snapshot_read(m->target, mailbox, PH_SNAPSHOT_TARGET, PH_BYTES(""), answer, m->err);
-    result = result == PH_OK
-                 ? ph_flat_row_decode(ph_buf_view(answer), PH_SNAPSHOT_TYPES, out_snapshot, m->err)
-                 : result;
-    return result == PH_OK ? ph_flat_rows_index(out_messages, out_snapshot->at[PH_SNAP_MESSAGES].bytes,
-                                                PH_LISTED_TYPES, 1, m->err)
-                           : result;
+    PH_TRY(ph_snapshot_read(m->target, mailbox, PH_SNAPSHOT_TARGET, PH_BYTES(""), answer, m->err));
+    PH_TRY(ph_flat_row_decode(ph_buf_view(answer), PH_SNAPSHOT_TYPES, out_snapshot, m->err));
+    return ph_flat_rows_index(out_messages, out_snapshot->at[PH_SNAP_MESSAGES].bytes, PH_LISTED_TYPES, 1,
+                              m->err);
 }
 
 /* A surplus message cannot wait if a missing one may need its UID. */
@@ -190,8 +188,7 @@ static int set_flags(struct syncing *s, const struct ph_listed_messages *message
     const struct ph_mailbox mailbox = {row->id, row->user, row->name, row->uid_validity};
     const struct ph_flat_row *list = messages->list.items;
     struct ph_uuid ids[FLAG_BATCH_MAX];
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < messages->list.count;) {
+    for (size_t i = 0; i < messages->list.count;) {
         const struct ph_value *first = list[i].at;
         size_t count = 0;
         size_t found = 0;
@@ -200,11 +197,11 @@ static int set_flags(struct syncing *s, const struct ph_listed_messages *message
             ids[count++] = list[i].at[PH_LISTED_ID].uuid;
         }
         ph_replica_use_modseq(s->m->replica, (uint64_t)first[PH_LISTED_MODSEQ].i64);
-        result = ph_message_set_flags(s->m->target->mailboxes, &administrator, &mailbox, ids, count,
-                                      PH_FLAGS_REPLACE, (unsigned)first[PH_LISTED_FLAGS].i64 ^ inverted,
-                                      first[PH_LISTED_KEYWORDS].bytes, &found, s->m->err);
+        PH_TRY(ph_message_set_flags(s->m->target->mailboxes, &administrator, &mailbox, ids, count,
+                                    PH_FLAGS_REPLACE, (unsigned)first[PH_LISTED_FLAGS].i64 ^ inverted,
+                                    first[PH_LISTED_KEYWORDS].bytes, &found, s->m->err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int correct(struct syncing *s)
@@ -214,14 +211,13 @@ static int correct(struct syncing *s)
     s->m->counts->removed += s->replaced.count;
     s->m->counts->updated += s->changed.list.count + s->touched.list.count;
     ph_replica_use_modseq(s->m->replica, s->modseq);
-    int result = raise_counters(s);
-    result =
-        result == PH_OK ? ph_messages_evict(s->m, s->mailbox, s->replaced.items, s->replaced.count) : result;
-    result = result == PH_OK ? set_flags(s, &s->changed, 0) : result;
+    PH_TRY(raise_counters(s));
+    PH_TRY(ph_messages_evict(s->m, s->mailbox, s->replaced.items, s->replaced.count));
+    PH_TRY(set_flags(s, &s->changed, 0));
     /* A message gets another MODSEQ only with a change, so a flag is switched and switched back. */
-    result = result == PH_OK ? set_flags(s, &s->touched, PH_FLAG_ANSWERED) : result;
-    result = result == PH_OK ? set_flags(s, &s->touched, 0) : result;
-    return result == PH_OK ? ph_messages_copy(s->m, s->mailbox, &s->missing, &s->skipped_list) : result;
+    PH_TRY(set_flags(s, &s->touched, PH_FLAG_ANSWERED));
+    PH_TRY(set_flags(s, &s->touched, 0));
+    return ph_messages_copy(s->m, s->mailbox, &s->missing, &s->skipped_list);
 }
 
 static size_t count_differences(const struct syncing *s)
@@ -270,14 +266,13 @@ int ph_snapshot_ask(struct ph_migration *m, const struct ph_mailbox_row *mailbox
 {
     int result = ph_checkpoint_get(m->target->db, &mailbox->id, out_checkpoint, m->err);
     const bool may_skip = out_checkpoint->state == PH_MIGRATION_COMPLETE && !m->pass->verifies_all;
-    struct ph_buf request = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(request, SIZE_MAX);
     ph_mailbox_to_record(mailbox, &request);
     ph_buf_append(&request, out_checkpoint->digest, may_skip ? sizeof out_checkpoint->digest : 0);
     if (result == PH_OK) {
         result = ph_migration_ask(m, PH_REQUEST_SNAPSHOT, m->is_final, ph_buf_view(&request),
                                   ph_migration_write_buf, answer);
     }
-    ph_buf_fini(&request);
     return result == PH_OK ? ph_snapshot_decode(ph_buf_view(answer), out_snapshot, m->err) : result;
 }
 
@@ -318,9 +313,8 @@ static int sync_all(struct syncing *s, enum ph_migration_state state)
     struct ph_checkpoint checkpoint = {PH_MIGRATION_COPYING};
     const uint64_t flaws = m->counts->problems + m->pass->unknown_records;
     const struct ph_bytes digest = s->snapshot.at[PH_SNAP_DIGEST].bytes;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_mailbox_set_by_id(&plan, s->mailbox); /* an interrupted pass may have written only the path */
     ph_checkpoint_put(&plan, &s->mailbox->id, &checkpoint);
@@ -348,9 +342,7 @@ static int sync_all(struct syncing *s, enum ph_migration_state state)
     }
     checkpoint.state = PH_MIGRATION_COMPLETE;
     ph_checkpoint_put(&plan, &s->mailbox->id, &checkpoint);
-    result = result == PH_OK ? ph_migration_flush(m, &plan) : result;
-    ph_arena_fini(&arena);
-    return result;
+    return result == PH_OK ? ph_migration_flush(m, &plan) : result;
 }
 
 int ph_mailbox_sync(struct ph_migration *m, const struct ph_mailbox_row *mailbox)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Adds, removes and verifies messages of the target. A message that is in several mailboxes keeps one id and one copy of its content. */
+#include "base/local.h"
 #include "mailbox/user/quota.h"
 #include "migrate/store/pass.h"
 #include "mime/summary.h"
@@ -63,20 +64,17 @@ int ph_messages_remove(struct ph_migration *m, const struct ph_mailbox_row *mail
                        const struct ph_uuid *ids, size_t count)
 {
     const struct ph_mailbox from = {mailbox->id, mailbox->user, mailbox->name, mailbox->uid_validity};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    for (size_t at = 0; result == PH_OK && at < count; at += REMOVE_BATCH_MAX) {
+    for (size_t at = 0; at < count; at += REMOVE_BATCH_MAX) {
         size_t found = 0;
-        result = ph_message_expunge(m->target->mailboxes, &administrator, &from, ids + at,
-                                    count - at < REMOVE_BATCH_MAX ? count - at : REMOVE_BATCH_MAX, &plan,
-                                    &found, m->err);
-        result = result == PH_OK ? ph_migration_flush(m, &plan) : result;
+        PH_TRY(ph_message_expunge(m->target->mailboxes, &administrator, &from, ids + at,
+                                  count - at < REMOVE_BATCH_MAX ? count - at : REMOVE_BATCH_MAX, &plan,
+                                  &found, m->err));
+        PH_TRY(ph_migration_flush(m, &plan));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 /* ---- Reading ---- */
@@ -88,11 +86,9 @@ static int take_record(struct batch *b, struct ph_spool *answer, uint64_t *at, s
                      ? PH_OK
                      : ph_spool_read(answer, *at, start, sizeof start, b->m->err);
     const uint64_t size = ph_flat_row_size(start);
-    if (result == PH_OK && (size > RECORD_BYTES_MAX || size > answer->size - *at)) {
-        result = ph_fail(b->m->err, PH_ECORRUPT, "the list of message content is truncated");
-    }
-    if (result != PH_OK) {
-        return result;
+    PH_TRY(result);
+    if (size > RECORD_BYTES_MAX || size > answer->size - *at) {
+        return ph_fail(b->m->err, PH_ECORRUPT, "the list of message content is truncated");
     }
     uint8_t *bytes = ph_arena_alloc(&b->arena, (size_t)size);
     result = ph_spool_read(answer, *at, bytes, (size_t)size, b->m->err);
@@ -223,14 +219,14 @@ static int note_row(size_t index, const struct ph_message_state *state, void *ct
 static int find_rows(struct batch *b)
 {
     b->copies.list.count = 0;
-    int result = ph_store_message_state_everywhere(b->m->target->db, b->ids, b->count, &b->arena, note_row, b,
-                                                   b->m->err);
-    for (size_t i = 0; result == PH_OK && i < b->count; i++) {
+    PH_TRY(ph_store_message_state_everywhere(b->m->target->db, b->ids, b->count, &b->arena, note_row, b,
+                                             b->m->err));
+    for (size_t i = 0; i < b->count; i++) {
         if (b->items[i].is_leftover) {
-            result = ph_messages_remove(b->m, b->items[i].mailbox, &b->ids[i], 1);
+            PH_TRY(ph_messages_remove(b->m, b->items[i].mailbox, &b->ids[i], 1));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* A message that has left its place again is skipped like a deleted one. Only SQLite can move a message in one commit. */
@@ -256,24 +252,19 @@ static int summarize(struct batch *b, const struct item *item, struct ph_summary
                      struct ph_append *message)
 {
     uint8_t piece[PIECE_BYTES];
-    int result = PH_OK;
-    for (uint64_t at = 0; result == PH_OK && at < message->total_bytes;) {
+    for (uint64_t at = 0; at < message->total_bytes;) {
         const bool is_header = at < message->header_bytes;
         const uint64_t left = (is_header ? message->header_bytes : message->total_bytes) - at;
         const size_t len = left < sizeof piece ? (size_t)left : sizeof piece;
-        result = ph_spool_read(&b->answer, item->offset + at, piece, len, b->m->err);
-        if (result == PH_OK) {
-            (is_header ? ph_summary_header : ph_summary_body)(summary, ph_bytes_of(piece, len));
-        }
+        PH_TRY(ph_spool_read(&b->answer, item->offset + at, piece, len, b->m->err));
+        (is_header ? ph_summary_header : ph_summary_body)(summary, ph_bytes_of(piece, len));
         at += len;
     }
-    if (result == PH_OK) {
-        ph_summary_finish(summary, (struct ph_bytes){0}, &message->envelope, &message->bodystructure);
-        ph_append_add_preview(message, ph_summary_tree(summary), &b->answer,
-                              item->offset + message->header_bytes, &b->arena);
-        message->has_summary = true;
-    }
-    return result;
+    ph_summary_finish(summary, (struct ph_bytes){0}, &message->envelope, &message->bodystructure);
+    ph_append_add_preview(message, ph_summary_tree(summary), &b->answer, item->offset + message->header_bytes,
+                          &b->arena);
+    message->has_summary = true;
+    return PH_OK;
 }
 
 static int put_content(struct batch *b, const struct item *item, struct ph_append *message,

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "account/guards.h"
+#include "base/local.h"
 #include "mailbox/cluster/backend.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/selection.h"
@@ -51,8 +52,8 @@ static int write_within_budget(void *ctx, struct ph_bytes bytes, struct ph_error
         return ph_fail(err, PH_ELIMIT, "the response is too large");
     }
     response->bytes_left -= bytes.len;
-    const int result = check_canceled(response->m, err);
-    return result == PH_OK ? response->write(response->ctx, bytes, err) : result;
+    PH_TRY(check_canceled(response->m, err));
+    return response->write(response->ctx, bytes, err);
 }
 
 static int ask(struct ph_migration *m, enum ph_request_kind kind, int64_t number, struct ph_bytes bytes,
@@ -63,12 +64,11 @@ static int ask(struct ph_migration *m, enum ph_request_kind kind, int64_t number
     }
     struct response response = {m, write, ctx,
                                 write == ph_migration_write_buf ? LIST_BYTES_MAX : CONTENT_BYTES_MAX};
-    struct ph_buf request = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(request, SIZE_MAX);
     struct ph_error cause = {0};
     ph_flat_row_put(&request, ph_i64(kind), ph_i64(number), ph_blob(bytes), keys);
     const int result =
         m->options->ask(m->options->ctx, ph_buf_view(&request), write_within_budget, &response, &cause);
-    ph_buf_fini(&request);
     return result == PH_OK ? PH_OK : ph_fail(m->err, result, "cannot read the source: %.200s", cause.text);
 }
 
@@ -118,7 +118,7 @@ int ph_migration_flush(struct ph_migration *m, struct ph_plan *plan)
 void ph_migration_report(struct ph_migration *m, const struct ph_mailbox_row *mailbox,
                          const struct ph_uuid *message, const char *text)
 {
-    struct ph_buf where = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(where, SIZE_MAX);
     char id[PH_UUID_TEXT_LEN + 1];
     if (mailbox != NULL) {
         ph_buf_printf(&where, "%.*s %.*s%s", (int)mailbox->user.len, (const char *)mailbox->user.ptr,
@@ -130,7 +130,6 @@ void ph_migration_report(struct ph_migration *m, const struct ph_mailbox_row *ma
     }
     m->counts->problems++;
     m->options->problem(m->options->ctx, where.len > 0 ? ph_buf_cstr(&where) : "target", text);
-    ph_buf_fini(&where);
 }
 
 void ph_migration_check_fields(struct ph_migration *m, const char *what, bool has_unknown_fields)
@@ -165,28 +164,27 @@ static int refuse_queued(const struct ph_queue_message *message, const char *own
 
 static int check_unused(struct ph_migration *m)
 {
-    struct ph_buf list = PH_BUF(SIZE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf list = PH_BUF(SIZE_MAX);
     char running[160];
     const char *table = "mailboxPathV3";
-    int result = ph_migration_processes(m->target->db, running, sizeof running, m->err);
-    result = result == PH_OK ? ph_mailboxes_read(m->target, false, &list, m->err) : result;
-    for (size_t i = 0; result == PH_OK && list.len == 0 && i < ph_store_table_count; i++) {
+    PH_TRY(ph_migration_processes(m->target->db, running, sizeof running, m->err));
+    PH_TRY(ph_mailboxes_read(m->target, false, &list, m->err));
+    for (size_t i = 0; list.len == 0 && i < ph_store_table_count; i++) {
         table = ph_store_tables[i].name;
         if (!ph_store_tables[i].is_bookkeeping) {
-            result = ph_table_read(&ph_store_tables[i],
-                                   &(struct ph_table_reading){m->target, 0, NULL, &list, m->err});
+            PH_TRY(ph_table_read(&ph_store_tables[i],
+                                 &(struct ph_table_reading){m->target, 0, NULL, &list, m->err}));
         }
     }
-    if (result == PH_OK && list.len > 0) {
-        result =
-            ph_fail(m->err, PH_ECONFLICT, "the target holds other data (table %s): use a new store", table);
-    } else if (result == PH_OK && running[0] != '\0') {
-        result = ph_fail(m->err, PH_EBUSY, "the target is in use by %s: stop its servers first", running);
-    } else if (result == PH_OK && m->target->queue != NULL) {
-        result = ph_queue_list(m->target->queue, NULL, 1, refuse_queued, NULL, m->err);
+    if (list.len > 0) {
+        return ph_fail(m->err, PH_ECONFLICT, "the target holds other data (table %s): use a new store",
+                       table);
+    } else if (running[0] != '\0') {
+        return ph_fail(m->err, PH_EBUSY, "the target is in use by %s: stop its servers first", running);
+    } else if (m->target->queue != NULL) {
+        PH_TRY(ph_queue_list(m->target->queue, NULL, 1, refuse_queued, NULL, m->err));
     }
-    ph_buf_wipe(&list);
-    return result;
+    return PH_OK;
 }
 
 static int refuse_older_source(struct ph_migration *m, const char *event)
@@ -241,9 +239,8 @@ static int mark_target(struct ph_migration *m, const struct ph_value *source, co
                        bool is_marked)
 {
     struct ph_checkpoint checkpoint = {PH_MIGRATION_COPYING};
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     memcpy(checkpoint.digest, source[PH_IS_IDENTITY].bytes.ptr, PH_DIGEST_BYTES);
     if (!is_marked) {
@@ -252,9 +249,7 @@ static int mark_target(struct ph_migration *m, const struct ph_value *source, co
     if (source[PH_IS_UID_VALIDITY].i64 > target[PH_IS_UID_VALIDITY].i64) {
         ph_store_uid_validity_raise(&plan, (uint32_t)source[PH_IS_UID_VALIDITY].i64);
     }
-    const int result = ph_migration_flush(m, &plan);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_migration_flush(m, &plan);
 }
 
 /* A source that is older than the target would make a pass delete mail. The evidence for that may expire, so after one such refusal
@@ -279,15 +274,13 @@ static int record_stop(struct ph_migration *m, int result, bool went_back)
     if (result == PH_OK ? stop->reason.code == PH_OK : !m->counts->is_other_source) {
         return result;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     *stop = result == PH_OK ? (struct ph_standby_stop){0}
                             : (struct ph_standby_stop){*m->err, went_back || stop->went_back};
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_standby_stop_put(&plan, stop);
     const int stored = ph_db_apply(m->target->db, &plan, result == PH_OK ? m->err : &(struct ph_error){0});
-    ph_arena_fini(&arena);
     return result == PH_OK ? stored : result;
 }
 
@@ -295,8 +288,8 @@ int ph_migration_begin(struct ph_migration *m, const struct ph_source_changes *c
 {
     const struct ph_value *source = changes->description.at;
     struct ph_checkpoint checkpoint = {PH_MIGRATION_NONE};
-    struct ph_buf request = PH_BUF(SIZE_MAX);
-    struct ph_buf answer = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(request, SIZE_MAX);
+    PH_LOCAL_BUF(answer, SIZE_MAX);
     struct ph_flat_row target = {0};
     ph_flat_row_put(&request, ph_i64(PH_REQUEST_DESCRIPTION), ph_null(), ph_null());
     int result =
@@ -313,8 +306,6 @@ int ph_migration_begin(struct ph_migration *m, const struct ph_source_changes *c
     m->source_has_uids = source[PH_IS_NUMBERED].i64 != 0;
     m->target_has_uids = target.at[PH_IS_NUMBERED].i64 != 0;
     m->counts->is_from_james = source[PH_IS_SHARED].i64 != 0;
-    ph_buf_fini(&request);
-    ph_buf_fini(&answer);
     return result;
 }
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "account/identity.h"
+#include "base/local.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/hidden.h"
 #include "migrate/store/pass.h"
@@ -75,7 +76,7 @@ int ph_names_find(struct ph_migration *m, const struct ph_uuid *id, struct ph_ma
 int ph_names_read(struct ph_migration *m)
 {
     struct ph_pass *pass = m->pass;
-    struct ph_flat_rows source = {0};
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows source = {0};
     ph_buf_clear(&pass->names_list);
     pass->names.count = 0;
     int result = ph_selection_read_mailboxes(m, &pass->names_list);
@@ -97,7 +98,6 @@ int ph_names_read(struct ph_migration *m)
     }
     pass->has_names = true;
     m->counts->mailboxes_total = pass->names.count;
-    ph_flat_rows_fini(&source);
     return result;
 }
 
@@ -232,30 +232,29 @@ static int move_path(struct naming *n, const struct ph_mailbox_row *old, const s
     ph_store_mailbox_set_owner(&n->plan, wanted, !*has_path);
     ph_store_mailbox_remove_name(&n->plan, old);
     *has_path = true;
-    int result = ph_migration_flush(m, &n->plan);
-    if (result == PH_OK && !ph_bytes_eq(old->user, wanted->user)) {
+    PH_TRY(ph_migration_flush(m, &n->plan));
+    if (!ph_bytes_eq(old->user, wanted->user)) {
         ph_change_log_forget_owners(m->target->mailboxes);
-        result = ph_change_log_reset(m->target->mailboxes, wanted->user, m->err);
+        PH_TRY(ph_change_log_reset(m->target->mailboxes, wanted->user, m->err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int sync_paths(struct naming *n)
 {
     const struct ph_pass *pass = n->m->pass;
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < n->target.count; i++) {
+    for (size_t i = 0; i < n->target.count; i++) {
         const struct ph_mailbox_row *row = &n->target.items[i];
         const struct ph_mailbox_row *wanted = find_wanted(pass, &row->id);
-        result = wanted != NULL && compare_paths(wanted, row) != 0 ? move_path(n, row, wanted) : PH_OK;
+        PH_TRY(wanted != NULL && compare_paths(wanted, row) != 0 ? move_path(n, row, wanted) : PH_OK);
     }
-    for (size_t i = 0; result == PH_OK && i < pass->names.count; i++) {
+    for (size_t i = 0; i < pass->names.count; i++) {
         if (!n->has_path[i]) {
             ph_store_mailbox_add(&n->plan, &pass->names.items[i], PH_ECONFLICT);
-            result = ph_migration_flush(n->m, &n->plan);
+            PH_TRY(ph_migration_flush(n->m, &n->plan));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_names_write(struct ph_migration *m, const struct ph_succession *succession)

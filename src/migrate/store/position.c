@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The row of taskprogress that tells a pass where the last one ended. Without it, a pass compares everything. */
+#include "base/local.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/standby.h"
 #include "store/task_progress.h"
@@ -68,14 +69,11 @@ void ph_position_put(struct ph_migration *m, struct ph_plan *plan)
 
 int ph_position_save(struct ph_migration *m)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_position_put(m, &plan);
-    const int result = ph_migration_flush(m, &plan);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_migration_flush(m, &plan);
 }
 
 int ph_position_reset(struct ph_db *db, struct ph_bytes restored, struct ph_error *err)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "mailbox/view/view.h"
 #include "migrate/store/migration-private.h"
 
@@ -58,36 +59,31 @@ static int check_counters(const struct ph_value *uid_next, const struct ph_value
 
 int ph_listed_decode(struct ph_bytes list, struct ph_flat_rows *out_messages, struct ph_error *err)
 {
-    int result = ph_flat_rows_index(out_messages, list, PH_LISTED_TYPES, 1, err);
-    for (size_t i = 0; result == PH_OK && i < out_messages->list.count; i++) {
+    PH_TRY(ph_flat_rows_index(out_messages, list, PH_LISTED_TYPES, 1, err));
+    for (size_t i = 0; i < out_messages->list.count; i++) {
         const struct ph_flat_row row = ph_flat_rows_at(out_messages, i);
-        result = check(row.at[PH_LISTED_ID].type != PH_VALUE_NULL &&
-                           is_within(&row.at[PH_LISTED_UID], UINT32_MAX) &&
-                           is_within(&row.at[PH_LISTED_MODSEQ], PH_VIEW_MODSEQ_MAX) &&
-                           ((uint64_t)row.at[PH_LISTED_FLAGS].i64 & ~(uint64_t)PH_VIEW_FLAGS) == 0,
-                       "list of messages", err);
+        PH_TRY(check(row.at[PH_LISTED_ID].type != PH_VALUE_NULL &&
+                         is_within(&row.at[PH_LISTED_UID], UINT32_MAX) &&
+                         is_within(&row.at[PH_LISTED_MODSEQ], PH_VIEW_MODSEQ_MAX) &&
+                         ((uint64_t)row.at[PH_LISTED_FLAGS].i64 & ~(uint64_t)PH_VIEW_FLAGS) == 0,
+                     "list of messages", err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_snapshot_decode(struct ph_bytes bytes, struct ph_flat_row *out_snapshot, struct ph_error *err)
 {
-    const int result = ph_flat_row_decode(bytes, PH_SNAPSHOT_TYPES, out_snapshot, err);
-    if (result != PH_OK || out_snapshot->at[PH_SNAP_MESSAGES].type == PH_VALUE_NULL) {
-        return result == PH_OK
-                   ? check(out_snapshot->at[PH_SNAP_DIGEST].bytes.len == PH_DIGEST_BYTES, "digest", err)
-                   : result;
+    PH_TRY(ph_flat_row_decode(bytes, PH_SNAPSHOT_TYPES, out_snapshot, err));
+    if (out_snapshot->at[PH_SNAP_MESSAGES].type == PH_VALUE_NULL) {
+        return check(out_snapshot->at[PH_SNAP_DIGEST].bytes.len == PH_DIGEST_BYTES, "digest", err);
     }
     return check_counters(&out_snapshot->at[PH_SNAP_UID_NEXT], &out_snapshot->at[PH_SNAP_MODSEQ], err);
 }
 
 int ph_content_decode(struct ph_bytes bytes, struct ph_flat_row *out_content, struct ph_error *err)
 {
-    const int result = ph_flat_row_decode(bytes, PH_CONTENT_TYPES, out_content, err);
+    PH_TRY(ph_flat_row_decode(bytes, PH_CONTENT_TYPES, out_content, err));
     const struct ph_value *at = out_content->at;
-    if (result != PH_OK) {
-        return result;
-    }
     return check(at[PH_CONTENT_SIZE].i64 >= 0 &&
                      is_within(&at[PH_CONTENT_HEADER_SIZE], (uint64_t)at[PH_CONTENT_SIZE].i64) &&
                      (at[PH_CONTENT_DIGEST].type == PH_VALUE_NULL ||
@@ -114,30 +110,22 @@ int ph_source_changes_decode(struct ph_bytes bytes, struct ph_source_changes *ou
     struct ph_source_changes *c = out_changes;
     const struct ph_value *at = c->header.at;
     *c = (struct ph_source_changes){0};
-    int result = ph_flat_row_decode(ph_flat_row_take(&bytes), PH_DESCRIPTION_TYPES, &c->description, err);
-    result = result == PH_OK ? ph_flat_row_decode(ph_flat_row_take(&bytes), PH_CHANGES_TYPES, &c->header, err)
-                             : result;
-    result = result == PH_OK ? check_header(at, err) : result;
-    if (result == PH_OK) {
-        result = check(c->description.at[PH_IS_IDENTITY].bytes.len == PH_DIGEST_BYTES &&
-                           is_within(&c->description.at[PH_IS_UID_VALIDITY], UINT32_MAX),
-                       "description", err);
-    }
-    if (result == PH_OK) {
-        result = ph_flat_rows_index(&c->tables, at[PH_CHANGES_TABLES].bytes, PH_CHANGED_TABLE_TYPES, 1, err);
-    }
-    result = result == PH_OK ? check(c->tables.list.count <= PH_CHANGED_TABLES_MAX, "list of tables", err)
-                             : result;
-    if (result == PH_OK) {
-        result = ph_flat_rows_index(&c->mailboxes, at[PH_CHANGES_MAILBOXES].bytes, PH_DELTA_TYPES, 1, err);
-    }
-    for (size_t i = 0; result == PH_OK && i < c->mailboxes.list.count; i++) {
+    PH_TRY(ph_flat_row_decode(ph_flat_row_take(&bytes), PH_DESCRIPTION_TYPES, &c->description, err));
+    PH_TRY(ph_flat_row_decode(ph_flat_row_take(&bytes), PH_CHANGES_TYPES, &c->header, err));
+    PH_TRY(check_header(at, err));
+    PH_TRY(check(c->description.at[PH_IS_IDENTITY].bytes.len == PH_DIGEST_BYTES &&
+                     is_within(&c->description.at[PH_IS_UID_VALIDITY], UINT32_MAX),
+                 "description", err));
+    PH_TRY(ph_flat_rows_index(&c->tables, at[PH_CHANGES_TABLES].bytes, PH_CHANGED_TABLE_TYPES, 1, err));
+    PH_TRY(check(c->tables.list.count <= PH_CHANGED_TABLES_MAX, "list of tables", err));
+    PH_TRY(ph_flat_rows_index(&c->mailboxes, at[PH_CHANGES_MAILBOXES].bytes, PH_DELTA_TYPES, 1, err));
+    for (size_t i = 0; i < c->mailboxes.list.count; i++) {
         const struct ph_flat_row delta = ph_flat_rows_at(&c->mailboxes, i);
         if (delta.at[PH_DELTA_MESSAGES].type != PH_VALUE_NULL) {
-            result = check_counters(&delta.at[PH_DELTA_UID_NEXT], &delta.at[PH_DELTA_MODSEQ], err);
+            PH_TRY(check_counters(&delta.at[PH_DELTA_UID_NEXT], &delta.at[PH_DELTA_MODSEQ], err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 void ph_source_changes_fini(struct ph_source_changes *changes)

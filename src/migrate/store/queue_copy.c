@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "migrate/store/migration-private.h"
 #include "migrate/store/queued.h"
 #include "queue/record.h"
@@ -30,11 +31,10 @@ int ph_queue_answer(const struct ph_migration_store *store, int64_t kind, struct
         return ph_fail(err, PH_EINVALID, "expected 1 to %d queue ids", BATCH_MAX);
     }
     memcpy(ids, bytes.ptr, bytes.len);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < bytes.len / sizeof ids[0] && out->len < ANSWER_BYTES; i++) {
-        result = ph_queued_read(store->queue, &ids[i], out, err);
+    for (size_t i = 0; i < bytes.len / sizeof ids[0] && out->len < ANSWER_BYTES; i++) {
+        PH_TRY(ph_queued_read(store->queue, &ids[i], out, err));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- The target's side ---- */
@@ -103,8 +103,8 @@ static int add_batch(const struct copying *c, size_t *next)
     const size_t left = c->missing.list.count - *next;
     const size_t count = left < BATCH_MAX ? left : BATCH_MAX;
     const struct ph_uuid *ids = c->missing.list.items + *next;
-    struct ph_buf answer = PH_BUF(SIZE_MAX);
-    struct ph_flat_rows rows = {0};
+    PH_LOCAL_BUF(answer, SIZE_MAX);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows rows = {0};
     int result = ph_migration_ask(m, (enum ph_request_kind)PH_REQUEST_QUEUE_CONTENT, 0,
                                   ph_bytes_of(ids, count * sizeof *ids), ph_migration_write_buf, &answer);
     result = result == PH_OK ? ph_flat_rows_index(&rows, ph_buf_view(&answer), PH_QUEUED_TYPES, 1, m->err)
@@ -117,8 +117,6 @@ static int add_batch(const struct copying *c, size_t *next)
         result = add_message(m, &row.at[0].uuid, rows.list.items[i]);
     }
     *next += rows.list.count;
-    ph_flat_rows_fini(&rows);
-    ph_buf_fini(&answer);
     return result;
 }
 
@@ -127,9 +125,9 @@ static int begin_copying(struct ph_migration *m)
 {
     const struct ph_uuid id = ph_queue_checkpoint_id();
     struct ph_checkpoint checkpoint;
-    const int result = ph_checkpoint_get(m->target->db, &id, &checkpoint, m->err);
-    if (result != PH_OK || checkpoint.state == PH_MIGRATION_COPYING) {
-        return result;
+    PH_TRY(ph_checkpoint_get(m->target->db, &id, &checkpoint, m->err));
+    if (checkpoint.state == PH_MIGRATION_COPYING) {
+        return PH_OK;
     }
     return checkpoint.state == PH_MIGRATION_NONE
                ? ph_checkpoint_set(m->target->db, &id, &(struct ph_checkpoint){PH_MIGRATION_COPYING}, m->err)

@@ -4,8 +4,8 @@
 
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "migrate/store/migration-private.h"
 #include "queue/record.h"
@@ -63,10 +63,9 @@ static int put_state(const struct ph_queue_message *message, const char *owner, 
     if (!is_pending(message)) {
         return PH_OK;
     }
-    struct ph_buf state = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(state, SIZE_MAX);
     const int result = encode(message, owner, &state, err);
     ph_flat_row_put(ctx, ph_uuid_value(&message->id), ph_blob(ph_buf_view(&state)));
-    ph_buf_fini(&state);
     return result;
 }
 
@@ -77,8 +76,8 @@ int ph_queued_list(struct ph_queue *queue, struct ph_buf *out, struct ph_error *
 
 int ph_queued_read(struct ph_queue *queue, const struct ph_uuid *id, struct ph_buf *out, struct ph_error *err)
 {
-    struct ph_buf state = PH_BUF(SIZE_MAX);
-    struct ph_buf content = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(state, SIZE_MAX);
+    PH_LOCAL_BUF(content, SIZE_MAX);
     struct ph_error cause = {0};
     int result = queue == NULL ? PH_ENOTFOUND : ph_queue_get_content(queue, id, SIZE_MAX, &content, &cause);
     /* The state is read last, so that a message that was sent in the meantime does not count as unreadable. */
@@ -92,8 +91,6 @@ int ph_queued_read(struct ph_queue *queue, const struct ph_uuid *id, struct ph_b
                         found == PH_ENOTFOUND ? ph_null() : ph_text_str(cause.text));
         result = PH_OK;
     }
-    ph_buf_fini(&state);
-    ph_buf_fini(&content);
     return result == PH_OK ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
@@ -127,15 +124,12 @@ int ph_queued_require(const struct ph_migration_store *store, struct ph_error *e
 
 static int add(const struct ph_migration_store *store, const struct ph_queued *queued, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    int result = ph_queue_add(store->queue, &plan, &queued->message,
-                              &(struct ph_blob_content){.prefix = queued->content}, err);
-    result = result == PH_OK ? ph_db_apply(store->db, &plan, err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_queue_add(store->queue, &plan, &queued->message,
+                        &(struct ph_blob_content){.prefix = queued->content}, err));
+    return ph_db_apply(store->db, &plan, err);
 }
 
 int ph_queued_add(const struct ph_migration_store *store, const struct ph_queued *queued,
@@ -169,13 +163,12 @@ int ph_queued_act(struct ph_queue *queue, const struct ph_queued_ids *ids, enum 
         return PH_OK;
     }
     struct ph_error cause = {0};
-    int *results = ph_zalloc(ids->list.count * sizeof *results);
+    PH_LOCAL_HEAP int *results = ph_zalloc(ids->list.count * sizeof *results);
     int result = PH_OK;
     ph_queue_act_each(queue, ids->list.items, ids->list.count, action, results, &cause);
     for (size_t i = 0; result == PH_OK && i < ids->list.count; i++) {
         result = results[i] == PH_ENOTFOUND ? PH_OK : results[i];
     }
-    free(results);
     return result == PH_OK ? PH_OK : ph_fail(err, result, "cannot change the queue: %.200s", cause.text);
 }
 

@@ -4,6 +4,8 @@
 #include <endian.h>
 #include <stdlib.h>
 
+#include "base/local.h"
+
 enum { FIELD_HEAD_BYTES = 1 + PH_FLAT_ROW_LENGTH_BYTES, NUMBER_BYTES = 8 };
 
 static void put_length(struct ph_buf *out, size_t length)
@@ -158,10 +160,7 @@ int ph_flat_rows_index(struct ph_flat_rows *records, struct ph_bytes list, const
     while (list.len > 0) {
         const struct ph_bytes one = ph_flat_row_take(&list);
         struct ph_flat_row checked;
-        const int result = ph_flat_row_decode(one, types, &checked, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_flat_row_decode(one, types, &checked, err));
         if (checked.count < key_count) {
             return ph_fail(err, PH_ECORRUPT, "a record in the copy protocol lacks its key");
         }
@@ -206,8 +205,7 @@ int ph_flat_rows_compare(const struct ph_flat_rows *source, const struct ph_flat
 {
     size_t s = 0;
     size_t t = 0;
-    int result = PH_OK;
-    while (result == PH_OK && (s < source->list.count || t < target->list.count)) {
+    while (s < source->list.count || t < target->list.count) {
         const int order = s == source->list.count   ? 1
                           : t == target->list.count ? -1
                                                     : compare_bytes(key_at(source, s), key_at(target, t));
@@ -215,10 +213,10 @@ int ph_flat_rows_compare(const struct ph_flat_rows *source, const struct ph_flat
             const struct ph_flat_row one = order <= 0 ? ph_flat_rows_at(source, s) : (struct ph_flat_row){0};
             const struct ph_flat_row other =
                 order >= 0 ? ph_flat_rows_at(target, t) : (struct ph_flat_row){0};
-            result = each(ctx, order <= 0 ? &one : NULL, order >= 0 ? &other : NULL);
+            PH_TRY(each(ctx, order <= 0 ? &one : NULL, order >= 0 ? &other : NULL));
         }
         s += order <= 0 ? 1 : 0;
         t += order >= 0 ? 1 : 0;
     }
-    return result;
+    return PH_OK;
 }

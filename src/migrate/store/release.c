@@ -7,6 +7,7 @@
  */
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/thread.h"
 #include "db/restored.h"
 #include "mailbox/cluster/backend.h"
@@ -48,14 +49,13 @@ static int complete_mailbox_rows(const struct ph_migration_store *store, const s
 {
     enum { PLAN_ROWS_MAX = 128 };
     const size_t count = ph_db_traits(store->db)->is_all_or_nothing ? 0 : mailboxes->list.count;
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct ph_flat_row record = ph_flat_rows_at(mailboxes, i);
         const struct ph_mailbox_row row = ph_mailbox_of_record(&record);
         ph_store_mailbox_set_by_id(plan, &row);
-        result = plan->count >= PLAN_ROWS_MAX || i + 1 == count ? apply(store, plan, err) : PH_OK;
+        PH_TRY(plan->count >= PLAN_ROWS_MAX || i + 1 == count ? apply(store, plan, err) : PH_OK);
     }
-    return result;
+    return PH_OK;
 }
 
 /* NEWEST_US is when the newest message arrived, or 0. The copy is not older than that. */
@@ -65,18 +65,15 @@ static int skip_numbers(const struct ph_migration_store *store, uint64_t newest_
     const uint64_t now_s = ph_real_us(store->clock) / 1000000;
     const uint64_t newest_s = newest_us / 1000000;
     uint32_t stored = 0;
-    int result = ph_db_skip_numbers(store->db, newest_s == 0 || newest_s > now_s ? 0 : now_s - newest_s, err);
-    result = result == PH_OK ? ph_store_uid_validity_get(store->db, &stored, err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_db_skip_numbers(store->db, newest_s == 0 || newest_s > now_s ? 0 : now_s - newest_s, err));
+    PH_TRY(ph_store_uid_validity_get(store->db, &stored, err));
     const uint32_t lead = ph_db_traits(store->db)->is_local && !is_for_cluster ? UID_VALIDITY_LEAD_LOCAL
                                                                                : UID_VALIDITY_LEAD_CLUSTER;
     ph_store_uid_validity_raise(plan, (stored > now_s ? stored : (uint32_t)now_s) + lead);
     /* A mailbox that is created on both sides has the same id and the same low counters. */
     ph_store_epoch_renew(plan, &ph_rand_system);
-    result = apply(store, plan, err);
-    return result == PH_OK ? ph_replica_reload_counters(store->mailboxes, err) : result;
+    PH_TRY(apply(store, plan, err));
+    return ph_replica_reload_counters(store->mailboxes, err);
 }
 
 /* The source may have sent any of the messages. */
@@ -93,20 +90,18 @@ static int release(const struct ph_migration_store *store, bool holds_queue, boo
                    struct ph_error *err)
 {
     struct ph_checkpoint checkpoint;
-    int result = ph_checkpoint_get(store->db, NULL, &checkpoint, err);
-    if (result != PH_OK || checkpoint.state != PH_MIGRATION_COPYING) {
-        return result != PH_OK ? result
-                               : ph_fail(err, PH_ENOTFOUND, "the target has no unfinished migration");
+    PH_TRY(ph_checkpoint_get(store->db, NULL, &checkpoint, err));
+    if (checkpoint.state != PH_MIGRATION_COPYING) {
+        return ph_fail(err, PH_ENOTFOUND, "the target has no unfinished migration");
     }
-    struct ph_buf list = PH_BUF(SIZE_MAX);
-    struct ph_flat_rows mailboxes = {0};
-    struct ph_arena arena;
+    PH_LOCAL_BUF(list, SIZE_MAX);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows mailboxes = {0};
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     const uint64_t begun_us = ph_mono_us(store->clock);
     uint64_t newest_us = 0;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    result = ph_settle_drop_removed(store, err);
+    int result = ph_settle_drop_removed(store, err);
     result = result == PH_OK ? ph_mailboxes_read(store, false, &list, err) : result;
     result = result == PH_OK ? ph_flat_rows_index(&mailboxes, ph_buf_view(&list), PH_MAILBOX_TYPES, 1, err)
                              : result;
@@ -122,9 +117,6 @@ static int release(const struct ph_migration_store *store, bool holds_queue, boo
         ph_checkpoint_put(&plan, NULL, &checkpoint);
         result = apply(store, &plan, err);
     }
-    ph_flat_rows_fini(&mailboxes);
-    ph_buf_fini(&list);
-    ph_arena_fini(&arena);
     /* To the callers, PH_ENOTFOUND means that there was nothing to release. */
     return result == PH_ENOTFOUND ? PH_EUNAVAILABLE : result;
 }

@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "mailbox/user/quota.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/selection.h"
@@ -50,17 +51,15 @@ static int find_copies(struct ph_migration *m, const struct ph_place *places, si
 
 int ph_target_places(struct ph_migration *m, const struct ph_mailbox_row *mailbox, struct ph_places *out)
 {
-    struct ph_buf answer = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(answer, SIZE_MAX);
     struct ph_flat_row snapshot = {0};
-    struct ph_flat_rows messages = {0};
-    const int result = ph_target_list(m, mailbox, &answer, &snapshot, &messages);
-    for (size_t i = 0; result == PH_OK && i < messages.list.count; i++) {
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows messages = {0};
+    PH_TRY(ph_target_list(m, mailbox, &answer, &snapshot, &messages));
+    for (size_t i = 0; i < messages.list.count; i++) {
         ph_array_push(&out->list,
                       (struct ph_place){mailbox->id, ph_flat_rows_at(&messages, i).at[PH_LISTED_ID].uuid});
     }
-    ph_flat_rows_fini(&messages);
-    ph_buf_fini(&answer);
-    return result;
+    return PH_OK;
 }
 
 static int delete_mailbox(struct ph_migration *m, const struct ph_mailbox_row *row)
@@ -114,10 +113,10 @@ static int add_to_shelter(struct ph_migration *m, const struct ph_message_state 
                                       .quota = PH_QUOTA_PASS,
                                       .origin = &origin};
     ph_replica_use_modseq(m->replica, 2);
-    const int result = ph_mailbox_append(m->target->mailboxes, &administrator, s->row.user, s->row.name,
-                                         &message, &s->plan, m->err);
+    PH_TRY(ph_mailbox_append(m->target->mailboxes, &administrator, s->row.user, s->row.name, &message,
+                             &s->plan, m->err));
     const bool is_full = s->uid % ph_mailboxes_caps(m->target->mailboxes)->append_batch_max == 0;
-    return result == PH_OK && is_full ? ph_migration_flush(m, &s->plan) : result;
+    return is_full ? ph_migration_flush(m, &s->plan) : PH_OK;
 }
 
 int ph_messages_evict(struct ph_migration *m, const struct ph_mailbox_row *mailbox, const struct ph_uuid *ids,
@@ -185,23 +184,22 @@ static int ask_holders(struct ph_migration *m, const struct ph_uuid *ids, size_t
                        struct ph_flat_rows *out_holders)
 {
     const int64_t marker = ph_standby_marker_digest(ph_buf_view(&m->pass->position.restored));
-    const int result = ph_migration_ask(m, PH_REQUEST_HOLDERS, marker, ph_bytes_of(ids, count * sizeof *ids),
-                                        ph_migration_write_buf, answer);
-    return result == PH_OK ? ph_flat_rows_index(out_holders, ph_buf_view(answer), PH_HOLDER_TYPES, 2, m->err)
-                           : result;
+    PH_TRY(ph_migration_ask(m, PH_REQUEST_HOLDERS, marker, ph_bytes_of(ids, count * sizeof *ids),
+                            ph_migration_write_buf, answer));
+    return ph_flat_rows_index(out_holders, ph_buf_view(answer), PH_HOLDER_TYPES, 2, m->err);
 }
 
 static int ask_source(struct removing *r, const struct ph_place *places, size_t count)
 {
     struct ph_migration *m = r->m;
     struct ph_uuid ids[BATCH_MAX];
-    struct ph_buf answer = PH_BUF(SIZE_MAX);
-    struct ph_flat_rows holders = {0};
+    PH_LOCAL_BUF(answer, SIZE_MAX);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows holders = {0};
     for (size_t i = 0; i < count; i++) {
         ids[i] = places[i].message;
     }
-    const int result = ask_holders(m, ids, count, &answer, &holders);
-    for (size_t k = 0; result == PH_OK && k < holders.list.count; k++) {
+    PH_TRY(ask_holders(m, ids, count, &answer, &holders));
+    for (size_t k = 0; k < holders.list.count; k++) {
         const struct ph_flat_row holder = ph_flat_rows_at(&holders, k);
         const bool is_wanted =
             holder.at[2].type == PH_VALUE_NULL || ph_selection_has_owner(m, holder.at[2].bytes);
@@ -212,9 +210,7 @@ static int ask_source(struct removing *r, const struct ph_place *places, size_t 
             }
         }
     }
-    ph_flat_rows_fini(&holders);
-    ph_buf_fini(&answer);
-    return result;
+    return PH_OK;
 }
 
 static const struct ph_mailbox_row *find_surplus(const struct ph_pass *pass, const struct ph_uuid *id)

@@ -9,6 +9,7 @@
  */
 #include <openssl/sha.h>
 
+#include "base/local.h"
 #include "db/change_journal.h"
 #include "db/statement_ids.h"
 #include "migrate/store/pass.h"
@@ -51,7 +52,7 @@ static void set_bytes(struct ph_buf *buf, struct ph_bytes bytes)
 static int ask(struct rounds *r, struct ph_buf *answer, struct ph_source_changes *out_changes)
 {
     struct ph_migration *m = r->m;
-    struct ph_buf request = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(request, SIZE_MAX);
     const unsigned flags = (m->is_final ? 0U : PH_WANTS_POSITION) |
                            (r->must_compare && !m->pass->stop.went_back ? 0U : PH_WANTS_CHANGES) |
                            (ph_selection_is_partial(&m->options->selection) ? PH_WANTS_PART : 0U);
@@ -59,10 +60,9 @@ static int ask(struct rounds *r, struct ph_buf *answer, struct ph_source_changes
                     r->is_first ? ph_blob(ph_buf_view(&m->pass->position.retries)) : ph_null(), ph_i64(flags),
                     is_whole_copy(m) ? ph_blob(ph_bytes_of(r->identity, sizeof r->identity)) : ph_null(),
                     ph_i64(m->pass->position.serial));
-    const int result = ph_migration_ask(m, PH_REQUEST_CHANGES, PH_PROTOCOL_VERSION, ph_buf_view(&request),
-                                        ph_migration_write_buf, answer);
-    ph_buf_fini(&request);
-    return result == PH_OK ? ph_source_changes_decode(ph_buf_view(answer), out_changes, m->err) : result;
+    PH_TRY(ph_migration_ask(m, PH_REQUEST_CHANGES, PH_PROTOCOL_VERSION, ph_buf_view(&request),
+                            ph_migration_write_buf, answer));
+    return ph_source_changes_decode(ph_buf_view(answer), out_changes, m->err);
 }
 
 /* Digests what decides which data a pass copies. */
@@ -70,7 +70,7 @@ static void take_fingerprint(const struct ph_migration *m, const struct ph_sourc
                              uint8_t out[PH_DIGEST_BYTES])
 {
     const struct ph_migration_selection *selection = &m->options->selection;
-    struct ph_buf all = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(all, SIZE_MAX);
     ph_flat_row_put(&all, ph_i64(PH_PROTOCOL_VERSION), changes->header.at[PH_CHANGES_VERSION],
                     ph_i64(m->options->audit_days), ph_i64((int64_t)selection->domain_count),
                     ph_i64(m->source_has_uids), ph_i64(m->target_has_uids), ph_i64(m->options->is_copy));
@@ -86,7 +86,6 @@ static void take_fingerprint(const struct ph_migration *m, const struct ph_sourc
         ph_flat_row_put(&all, ph_text_str(ph_store_tables[i].name), ph_text_str(ph_store_tables[i].types));
     }
     SHA256(all.ptr, all.len, out);
-    ph_buf_fini(&all);
 }
 
 /* Returns whether any table has changed. */
@@ -121,15 +120,12 @@ static bool note_tables(struct rounds *r, const struct ph_flat_rows *tables, boo
 static int check_source(struct ph_migration *m)
 {
     struct ph_flat_row verdict = {0};
-    int result = PH_OK;
-    while (result == PH_OK && is_whole_copy(m) && m->pass->source_version >= PH_PROTOCOL_CHECK &&
-           verdict.at[0].i64 == 0) {
-        struct ph_buf answer = PH_BUF(SIZE_MAX);
-        result = ph_migration_ask(m, PH_REQUEST_CHECK, 0, PH_BYTES(""), ph_migration_write_buf, &answer);
-        result = result == PH_OK ? ph_flat_row_decode(ph_buf_view(&answer), "i", &verdict, m->err) : result;
-        ph_buf_fini(&answer);
+    while (is_whole_copy(m) && m->pass->source_version >= PH_PROTOCOL_CHECK && verdict.at[0].i64 == 0) {
+        PH_LOCAL_BUF(answer, SIZE_MAX);
+        PH_TRY(ph_migration_ask(m, PH_REQUEST_CHECK, 0, PH_BYTES(""), ph_migration_write_buf, &answer));
+        PH_TRY(ph_flat_row_decode(ph_buf_view(&answer), "i", &verdict, m->err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int compare_all(struct rounds *r)
@@ -273,19 +269,16 @@ static int finish(struct rounds *r)
     struct ph_migration *m = r->m;
     struct ph_pass *pass = m->pass;
     struct ph_position *position = &pass->position;
-    int result = ph_removals_apply(m);
-    result = result == PH_OK && m->is_final ? verify_removals(m) : result;
+    PH_TRY(ph_removals_apply(m));
+    PH_TRY(m->is_final ? verify_removals(m) : PH_OK);
     /* Deleting a mailbox has changed the target's annotations. */
     struct ph_accounts_request accounts = {.deltas = &(struct ph_flat_rows){0}};
-    result = result == PH_OK ? ph_accounts_sync(m, &accounts) : result;
-    if (result == PH_OK && pass->no_space.code != PH_OK) {
-        result = ph_fail(m->err, PH_EFULL, "%s", pass->no_space.text);
+    PH_TRY(ph_accounts_sync(m, &accounts));
+    if (pass->no_space.code != PH_OK) {
+        return ph_fail(m->err, PH_EFULL, "%s", pass->no_space.text);
     }
-    result = result == PH_OK ? copy_audit_log(m) : result;
-    result = result == PH_OK && is_whole_copy(m) && r->has_queue_changed ? ph_queue_copy(m) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(copy_audit_log(m));
+    PH_TRY(is_whole_copy(m) && r->has_queue_changed ? ph_queue_copy(m) : PH_OK);
     ph_places_sort(&pass->retries, true);
     ph_places_sort(&pass->changed, true);
     set_bytes(&position->source, ph_buf_view(&r->source));
@@ -296,7 +289,7 @@ static int finish(struct rounds *r)
     const uint64_t count = pass->has_names ? pass->names.count : position->mailbox_count;
     position->mailbox_count = m->counts->mailboxes = m->counts->mailboxes_total = count;
     m->counts->mailboxes_unchanged = count > pass->changed.list.count ? count - pass->changed.list.count : 0;
-    result = ph_position_save(m);
+    const int result = ph_position_save(m);
     m->counts->current_us = result == PH_OK && r->is_complete ? r->asked_us : 0;
     return result;
 }

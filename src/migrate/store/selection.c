@@ -11,6 +11,7 @@
 #include "account/domain_tenure.h"
 #include "account/identity.h"
 #include "account/record_rows.h"
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/hidden.h"
@@ -43,11 +44,8 @@ static int read_listing(struct ph_migration *m, const char *name, const struct p
         table++;
     }
     const int64_t now_ms = (int64_t)(ph_real_us(m->target->clock) / 1000);
-    const int result =
-        ph_migration_ask_list(m, PH_REQUEST_TABLE, now_ms, ph_bytes_str(name), keys, &out->list);
-    return result == PH_OK ? ph_flat_rows_index(&out->rows, ph_buf_view(&out->list), table->types,
-                                                table->key_count, m->err)
-                           : result;
+    PH_TRY(ph_migration_ask_list(m, PH_REQUEST_TABLE, now_ms, ph_bytes_str(name), keys, &out->list));
+    return ph_flat_rows_index(&out->rows, ph_buf_view(&out->list), table->types, table->key_count, m->err);
 }
 
 static void free_listing(struct listing *listing)
@@ -103,11 +101,9 @@ static int read_states(struct resolving *r)
 
 static int read_chosen(struct resolving *r, const char *table, enum ph_table_key kind, struct listing *out)
 {
-    struct ph_buf keys = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(keys, SIZE_MAX);
     ph_selection_put_keys(r->s, kind, &keys);
-    const int result = read_listing(r->m, table, &keys, out);
-    ph_buf_fini(&keys);
-    return result;
+    return read_listing(r->m, table, &keys, out);
 }
 
 static int choose_domains(struct resolving *r, const struct ph_migration_selection *chosen)
@@ -135,10 +131,7 @@ static int check_not_renamed(struct resolving *r, const char *text)
     struct ph_arena *arena = &r->s->arena;
     struct ph_bytes domain = {0};
     struct ph_bytes to = {0};
-    const int result = ph_domain_canonical(ph_bytes_str(text), arena, &domain, r->m->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_domain_canonical(ph_bytes_str(text), arena, &domain, r->m->err));
     if (!ph_account_state_get(r->states, PH_DOMAIN_MOVING_TO, ph_address_join(PH_BYTES(""), domain, arena),
                               arena, &to)) {
         const struct ph_domain_rename *last = ph_domain_last_rename(r->states, domain, arena);
@@ -187,16 +180,12 @@ static int choose_user(struct resolving *r, const char *text, size_t index)
     struct ph_bytes chosen = {0};
     struct ph_bytes key = {0};
     struct ph_bytes name = {0};
-    int result = strchr(text, '@') == NULL
-                     ? ph_local_part_canonical(ph_bytes_str(text), &s->arena, &chosen, err)
-                     : ph_address_canonical(ph_bytes_str(text), &s->arena, &chosen, err);
-    result = result == PH_OK ? recall_key(r, chosen, &key) : result;
+    PH_TRY(strchr(text, '@') == NULL ? ph_local_part_canonical(ph_bytes_str(text), &s->arena, &chosen, err)
+                                     : ph_address_canonical(ph_bytes_str(text), &s->arena, &chosen, err));
+    PH_TRY(recall_key(r, chosen, &key));
     bool is_found = false;
-    if (result == PH_OK && ph_identity_find(r->states, key, &s->arena, &name)) {
-        result = find_user(r, name, &is_found);
-    }
-    if (result != PH_OK) {
-        return result;
+    if (ph_identity_find(r->states, key, &s->arena, &name)) {
+        PH_TRY(find_user(r, name, &is_found));
     }
     if (!is_found) {
         return ph_fail(err, PH_ENOTFOUND,
@@ -328,13 +317,11 @@ static void filter(const struct ph_selection *s, ph_selection_rule *rule, const 
 static int ask(struct ph_migration *m, enum ph_request_kind kind, int64_t number, const char *name,
                enum ph_table_key key, struct ph_buf *list)
 {
-    struct ph_buf keys = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(keys, SIZE_MAX);
     if (m->selection != NULL) {
         ph_selection_put_keys(m->selection, key, &keys);
     }
-    const int result = ph_migration_ask_list(m, kind, number, ph_bytes_str(name), &keys, list);
-    ph_buf_fini(&keys);
-    return result;
+    return ph_migration_ask_list(m, kind, number, ph_bytes_str(name), &keys, list);
 }
 
 int ph_selection_read_mailboxes(struct ph_migration *m, struct ph_buf *list)
@@ -367,19 +354,14 @@ int ph_selection_read_table(struct ph_migration *m, const struct ph_table *table
     if (rule == NULL) {
         return PH_OK;
     }
-    struct ph_flat_rows rows = {0};
-    int result = ask(m, PH_REQUEST_TABLE, since_ms, table->name, table->key, list);
-    if (result == PH_OK) {
-        result = ph_flat_rows_index(&rows, ph_buf_view(list), table->types, table->key_count, m->err);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows rows = {0};
+    PH_TRY(ask(m, PH_REQUEST_TABLE, since_ms, table->name, table->key, list));
+    PH_TRY(ph_flat_rows_index(&rows, ph_buf_view(list), table->types, table->key_count, m->err));
+    if (table->scan == PH_STMT_MIGRATE_USERS) {
+        PH_TRY(resolve(m, &(struct ph_flat_rows){0}));
     }
-    if (result == PH_OK && table->scan == PH_STMT_MIGRATE_USERS) {
-        result = resolve(m, &(struct ph_flat_rows){0});
-    }
-    if (result == PH_OK) {
-        filter(m->selection, rule, &rows, list);
-    }
-    ph_flat_rows_fini(&rows);
-    return result;
+    filter(m->selection, rule, &rows, list);
+    return PH_OK;
 }
 
 bool ph_selection_has_owner(const struct ph_migration *m, struct ph_bytes owner)

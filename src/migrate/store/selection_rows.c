@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "account/record_rows.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "delivery/policy/rules.h"
 #include "migrate/store/selection-private.h"
@@ -234,12 +235,11 @@ static bool has_limit(const struct ph_selection *s, const struct ph_value *row)
 /* A chosen user has their forwards, and the aliases and group memberships in their domain that lead to them. */
 static bool has_mapping(const struct ph_selection *s, const struct ph_value *row)
 {
-    struct ph_buf source = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(source, SIZE_MAX);
     ph_buf_bytes(&source, row[0].bytes);
     ph_buf_byte(&source, '@');
     ph_buf_bytes(&source, row[1].bytes);
     const bool is_own = ph_selection_has_name(s, ph_buf_view(&source));
-    ph_buf_fini(&source);
     return is_own || (ph_selection_has(s, PH_SELECTED_HOME, row[1].bytes) &&
                       (ph_selection_has(s, PH_SELECTED_USER, after(row[2].bytes, "alias:")) ||
                        ph_selection_has(s, PH_SELECTED_USER, after(row[2].bytes, "group:"))));
@@ -300,7 +300,7 @@ void ph_selection_put_state_keys(const struct ph_selection *s, struct ph_buf *ke
 static void put_names(const struct ph_selection *s, enum ph_selected set, const char *prefix,
                       const struct ph_value *id, struct ph_buf *keys)
 {
-    struct ph_buf key = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(key, SIZE_MAX);
     for (const struct member *at = ph_map_first(&s->sets[set]); at != NULL;
          at = ph_map_next(&s->sets[set], &at->node)) {
         ph_buf_clear(&key);
@@ -312,7 +312,6 @@ static void put_names(const struct ph_selection *s, enum ph_selected set, const 
             ph_flat_row_put(keys, *id, ph_text(ph_buf_view(&key)), ph_text(ph_buf_view(&key)));
         }
     }
-    ph_buf_fini(&key);
 }
 
 static void put_set(const struct ph_selection *s, enum ph_selected set, struct ph_buf *keys)

@@ -7,6 +7,7 @@
 
 #include <openssl/sha.h>
 
+#include "base/local.h"
 #include "db/restored.h"
 #include "db/statement_ids.h"
 #include "mailbox/hidden.h"
@@ -32,18 +33,15 @@ static int add_unnamed_inbox(const struct ph_migration_store *store, struct ph_b
     struct ph_mailbox_row row = {.user = user, .name = PH_BYTES("INBOX"), .uid_validity = 1};
     struct ph_mailbox inbox = {0};
     struct ph_uuid first;
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 256};
     size_t count = 0;
-    ph_arena_init(&arena, 256);
-    int result = ph_mailbox_open(store->mailboxes, &administrator, user, row.name, &arena, &inbox, err);
-    result =
-        result == PH_OK ? ph_store_message_id_first(store->db, &inbox.id, &first, 1, &count, err) : result;
-    if (result == PH_OK && count > 0) {
+    PH_TRY(ph_mailbox_open(store->mailboxes, &administrator, user, row.name, &arena, &inbox, err));
+    PH_TRY(ph_store_message_id_first(store->db, &inbox.id, &first, 1, &count, err));
+    if (count > 0) {
         row.id = inbox.id;
         ph_mailbox_to_record(&row, out);
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 struct inbox_search {
@@ -63,25 +61,20 @@ static int check_user(void *ctx, const struct ph_flat_row *user, const struct ph
 static int add_unnamed_inboxes(struct inbox_search *search, struct ph_bytes owners)
 {
     static const struct ph_table names = {"user", "t", 1, .scan = PH_STMT_MIGRATE_USERS};
-    struct ph_buf list = PH_BUF(SIZE_MAX);
-    struct ph_flat_rows users = {0};
-    struct ph_flat_rows named = {0};
-    int result =
-        ph_table_read(&names, &(struct ph_table_reading){search->store, 0, NULL, &list, search->err});
-    result = result == PH_OK ? ph_flat_rows_index(&users, ph_buf_view(&list), "t", 1, search->err) : result;
-    result = result == PH_OK ? ph_flat_rows_index(&named, owners, "t", 1, search->err) : result;
-    result = result == PH_OK ? ph_flat_rows_compare(&users, &named, false, check_user, search) : result;
-    ph_flat_rows_fini(&users);
-    ph_flat_rows_fini(&named);
-    ph_buf_fini(&list);
-    return result;
+    PH_LOCAL_BUF(list, SIZE_MAX);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows users = {0};
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows named = {0};
+    PH_TRY(ph_table_read(&names, &(struct ph_table_reading){search->store, 0, NULL, &list, search->err}));
+    PH_TRY(ph_flat_rows_index(&users, ph_buf_view(&list), "t", 1, search->err));
+    PH_TRY(ph_flat_rows_index(&named, owners, "t", 1, search->err));
+    return ph_flat_rows_compare(&users, &named, false, check_user, search);
 }
 
 /* Lists the mailboxes of OWNER, or with NULL all. Appends each owner that has an INBOX to OWNERS. */
 static int read_paths(struct ph_db *db, const struct ph_value *owner, struct ph_buf *out,
                       struct ph_buf *owners, struct ph_error *err)
 {
-    struct ph_rows *rows = NULL;
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     int result = owner == NULL ? ph_db_query_values(db, PH_STMT_MIGRATE_MAILBOXES, NULL, 0, &rows, err)
                                : ph_db_query_values(db, PH_STMT_MIGRATE_MAILBOXES_OF, owner, 1, &rows, err);
     while (result >= 0 && (result = ph_rows_next(rows, err)) == 1) {
@@ -100,40 +93,33 @@ static int read_paths(struct ph_db *db, const struct ph_value *owner, struct ph_
             ph_flat_row_put(owners, ph_text(row.user));
         }
     }
-    ph_rows_end(&rows);
     return result;
 }
 
 int ph_mailboxes_read(const struct ph_migration_store *store, bool finds_unnamed, struct ph_buf *out,
                       struct ph_error *err)
 {
-    struct ph_buf owners = PH_BUF(SIZE_MAX);
-    int result = read_paths(store->db, NULL, out, &owners, err);
-    if (result == PH_OK && finds_unnamed && !ph_db_traits(store->db)->is_local) {
-        result = add_unnamed_inboxes(&(struct inbox_search){store, out, err}, ph_buf_view(&owners));
+    PH_LOCAL_BUF(owners, SIZE_MAX);
+    PH_TRY(read_paths(store->db, NULL, out, &owners, err));
+    if (finds_unnamed && !ph_db_traits(store->db)->is_local) {
+        return add_unnamed_inboxes(&(struct inbox_search){store, out, err}, ph_buf_view(&owners));
     }
-    ph_buf_fini(&owners);
-    return result;
+    return PH_OK;
 }
 
 int ph_mailboxes_read_of(const struct ph_migration_store *store, struct ph_bytes user, struct ph_buf *out,
                          struct ph_error *err)
 {
     static const char *const suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
-    struct ph_buf owners = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < sizeof suffixes / sizeof suffixes[0]; i++) {
+    PH_LOCAL_BUF(owners, SIZE_MAX);
+    PH_LOCAL_ARENA(arena);
+    for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
         const struct ph_value owner = ph_text(ph_hidden_user(user, suffixes[i], &arena));
-        result = ph_catalog_settle(store->mailboxes, owner.bytes, NULL, err);
-        result = result == PH_OK ? read_paths(store->db, &owner, out, &owners, err) : result;
-        result =
-            result == PH_OK && i == 0 && owners.len == 0 ? add_unnamed_inbox(store, user, out, err) : result;
+        PH_TRY(ph_catalog_settle(store->mailboxes, owner.bytes, NULL, err));
+        PH_TRY(read_paths(store->db, &owner, out, &owners, err));
+        PH_TRY(i == 0 && owners.len == 0 ? add_unnamed_inbox(store, user, out, err) : PH_OK);
     }
-    ph_arena_fini(&arena);
-    ph_buf_fini(&owners);
-    return result;
+    return PH_OK;
 }
 
 /* ---- Messages ---- */
@@ -178,7 +164,7 @@ static struct ph_bytes sort_keywords(struct ph_bytes keywords, struct ph_arena *
     if (keywords.len == 0) {
         return PH_BYTES("");
     }
-    PH_ARRAY(struct ph_bytes) words = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_bytes) words = {0};
     uint8_t *sorted = ph_arena_alloc(arena, keywords.len + 1);
     size_t len = 0;
     for (struct ph_bytes word; (word = ph_bytes_next_word(&keywords)).len > 0;) {
@@ -194,7 +180,6 @@ static struct ph_bytes sort_keywords(struct ph_bytes keywords, struct ph_arena *
             sorted[len++] = ' ';
         }
     }
-    ph_array_fini(&words);
     return ph_bytes_of(sorted, len > 0 ? len - 1 : 0);
 }
 
@@ -303,9 +288,8 @@ static int add_unlisted(struct snapshot *s, const struct ph_uuid *id, struct ph_
         (!s->store->reads_all_datacenters || ph_db_traits(s->store->db)->is_local)) {
         return PH_OK;
     }
-    const int result =
-        ph_store_message_state_get(s->store->db, &s->mailbox->id, id, 1, &s->arena, &state, s->err);
-    if (result == PH_OK && state.exists) {
+    PH_TRY(ph_store_message_state_get(s->store->db, &s->mailbox->id, id, 1, &s->arena, &state, s->err));
+    if (state.exists) {
         add_message(s,
                     &(struct ph_message_viewed){
                         .message_id = *id, .flags = state.kept.flags, .keywords = state.kept.keywords},
@@ -313,18 +297,18 @@ static int add_unlisted(struct snapshot *s, const struct ph_uuid *id, struct ph_
         s->messages.items[s->messages.count - 1].uidl = uidl;
         s->has_unlisted = true;
     }
-    return result;
+    return PH_OK;
 }
 
 static int join_maildrop(struct snapshot *s)
 {
-    struct ph_pop3_entry *entries = NULL;
-    struct ph_pop3_uidls uidls = {0};
+    PH_LOCAL_HEAP struct ph_pop3_entry *entries = NULL;
+    PH_LOCAL(ph_pop3_uidls_free) struct ph_pop3_uidls uidls = {0};
     size_t count = 0;
     const size_t listed_count = s->messages.count;
-    int result = ph_listing_read(s->store->mailboxes, &s->mailbox->id, SIZE_MAX, &entries, &count, &uidls,
-                                 NULL, s->err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_listing_read(s->store->mailboxes, &s->mailbox->id, SIZE_MAX, &entries, &count, &uidls, NULL,
+                           s->err));
+    for (size_t i = 0; i < count; i++) {
         const char *text = ph_pop3_uidls_find(&uidls, i);
         const struct ph_bytes uidl =
             text == NULL ? PH_BYTES("") : ph_arena_bytes(&s->arena, ph_bytes_str(text));
@@ -335,12 +319,10 @@ static int join_maildrop(struct snapshot *s)
         if (found != NULL) {
             found->uidl = uidl;
         } else {
-            result = add_unlisted(s, &entries[i].message_id, uidl);
+            PH_TRY(add_unlisted(s, &entries[i].message_id, uidl));
         }
     }
-    free(entries);
-    ph_pop3_uidls_free(&uidls);
-    return result;
+    return PH_OK;
 }
 
 /* After a COPY within a mailbox, James has one id under several UIDs. All but the first get an id that depends on the UID. */

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/statement_ids.h"
 
@@ -59,7 +60,7 @@ static bool is_checked(const struct ph_migration_store *store)
 static int read_text(struct ph_db *db, ph_stmt_id stmt, struct ph_value param, struct ph_arena *arena,
                      const char **out_text, struct ph_error *err)
 {
-    struct ph_rows *rows = NULL;
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     struct ph_bytes text = PH_BYTES("");
     int result = ph_db_query_values(db, stmt, &param, 1, &rows, err);
     result = result == PH_OK ? ph_rows_next(rows, err) : result;
@@ -67,7 +68,6 @@ static int read_text(struct ph_db *db, ph_stmt_id stmt, struct ph_value param, s
         (void)ph_row_bytes(rows, 0, &text);
         *out_text = ph_arena_strdup(arena, text);
     }
-    ph_rows_end(&rows);
     return result < 0 ? result : PH_OK;
 }
 
@@ -78,8 +78,7 @@ int ph_source_check_table(const struct ph_migration_store *store, const char *ta
     }
     const char *verdict = NULL;
     struct ph_error cause = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     int result =
         read_text(store->db, PH_STMT_CHECK_TABLE_QUICKLY, ph_text_str(table), &arena, &verdict, &cause);
     if (result == PH_ECORRUPT || (verdict != NULL && strcmp(verdict, "ok") != 0)) {
@@ -90,7 +89,6 @@ int ph_source_check_table(const struct ph_migration_store *store, const char *ta
             table);
         set_damage(store->check, &cause);
     }
-    ph_arena_fini(&arena);
     return result == PH_OK ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
@@ -99,8 +97,7 @@ static int check_next(const struct ph_migration_store *store, bool *out_is_done,
 {
     struct ph_source_check *check = store->check;
     const char *table = NULL;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     int result =
         read_text(store->db, PH_STMT_CHECK_TABLE_NAME, ph_i64(check->next_table), &arena, &table, err);
     *out_is_done = result == PH_OK && table == NULL;
@@ -112,7 +109,6 @@ static int check_next(const struct ph_migration_store *store, bool *out_is_done,
     if (*out_is_done || result == PH_ECORRUPT) {
         check->valid_until_ms = ph_mono_ms(store->clock) + VALID_MS;
     }
-    ph_arena_fini(&arena);
     return result;
 }
 

@@ -4,6 +4,7 @@
 
 #include <openssl/sha.h>
 
+#include "base/local.h"
 #include "db/restored.h"
 #include "migrate/store/pass.h"
 #include "store/account/secret.h"
@@ -20,15 +21,13 @@ static const char REPORT_ROW[] = "mirror ";
 static int get_row(struct ph_db *db, const char *prefix, const char *name, struct ph_flat_row *out_record,
                    struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 256};
     struct ph_task_progress row = {0};
     struct ph_error cause = {0};
     *out_record = (struct ph_flat_row){0};
-    ph_arena_init(&arena, 256);
     int result = ph_store_task_progress_get(db, ph_bytes_str(ph_arena_printf(&arena, "%s%s", prefix, name)),
                                             &arena, &row, &cause);
     result = result == PH_OK ? ph_flat_row_decode(row.position, "iiiiiiii", out_record, &cause) : result;
-    ph_arena_fini(&arena);
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
@@ -79,14 +78,12 @@ int ph_standby_stop_get(struct ph_db *db, struct ph_standby_stop *out_stop, stru
 {
     struct ph_task_progress row = {0};
     struct ph_error cause = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 256);
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 256};
     const int result = ph_store_task_progress_get(db, ph_bytes_str(STOP_ROW), &arena, &row, &cause);
     *out_stop = (struct ph_standby_stop){.went_back = ph_bytes_eq(row.state, ph_bytes_str(WENT_BACK))};
     if (result == PH_OK) {
         (void)ph_fail(&out_stop->reason, PH_ECONFLICT, "%s", ph_arena_strdup(&arena, row.position));
     }
-    ph_arena_fini(&arena);
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
@@ -130,11 +127,9 @@ int ph_standby_marker(struct ph_db *db, struct ph_buf *out, struct ph_error *err
 {
     struct ph_task_progress row = {0};
     struct ph_error cause = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 256);
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 256};
     const int result = ph_store_task_progress_get(db, PH_BYTES(PH_RESTORED_MARKER), &arena, &row, &cause);
     ph_buf_bytes(out, row.position);
-    ph_arena_fini(&arena);
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
@@ -152,11 +147,11 @@ int64_t ph_standby_marker_digest(struct ph_bytes marker)
 int ph_standby_check_alone(struct ph_db *db, struct ph_error *err)
 {
     char running[160];
-    const int result = ph_migration_processes(db, running, sizeof running, err);
-    return result == PH_OK && running[0] != '\0'
+    PH_TRY(ph_migration_processes(db, running, sizeof running, err));
+    return running[0] != '\0'
                ? ph_fail(err, PH_EBUSY, "the primary's keyspace is in use by %s: stop all its servers",
                          running)
-               : result;
+               : PH_OK;
 }
 
 int ph_standby_retire(struct ph_db *db, const uint8_t successor[PH_STANDBY_IDENTITY_BYTES],
@@ -165,34 +160,31 @@ int ph_standby_retire(struct ph_db *db, const uint8_t successor[PH_STANDBY_IDENT
     struct ph_checkpoint before;
     struct ph_checkpoint after = {PH_MIGRATION_COPYING};
     memcpy(after.digest, successor, sizeof after.digest);
-    int result = ph_checkpoint_get(db, NULL, &before, err);
-    if (result == PH_OK && before.state == PH_MIGRATION_COPYING) {
+    PH_TRY(ph_checkpoint_get(db, NULL, &before, err));
+    if (before.state == PH_MIGRATION_COPYING) {
         return memcmp(before.digest, after.digest, sizeof after.digest) == 0
                    ? PH_OK
                    : ph_fail(err, PH_ECONFLICT, "the primary has already handed over to another mirror");
     }
     const struct ph_standby retired = {.role = PH_STANDBY_RETIRED, .current_ms = now_ms};
-    result = result == PH_OK ? ph_standby_check_alone(db, err) : result;
+    PH_TRY(ph_standby_check_alone(db, err));
     /* The successor may be restored before the first pass from it. */
-    result = result == PH_OK ? ph_position_reset(db, marker, err) : result;
-    result = result == PH_OK ? ph_standby_set(db, &retired, err) : result;
-    result = result == PH_OK ? ph_checkpoint_set(db, NULL, &after, err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_position_reset(db, marker, err));
+    PH_TRY(ph_standby_set(db, &retired, err));
+    PH_TRY(ph_checkpoint_set(db, NULL, &after, err));
     /* A server announces itself before it reads the checkpoint, so it either is seen now or does not start. */
-    result = ph_standby_check_alone(db, err);
-    const int undone = result == PH_OK ? PH_OK : ph_checkpoint_set(db, NULL, &before, err);
-    return undone == PH_OK ? result : undone;
+    const int result = ph_standby_check_alone(db, err);
+    PH_TRY(result == PH_OK ? PH_OK : ph_checkpoint_set(db, NULL, &before, err));
+    return result;
 }
 
 int ph_standby_complete(struct ph_db *db, struct ph_error *err)
 {
     struct ph_checkpoint checkpoint;
-    int result = ph_checkpoint_get(db, NULL, &checkpoint, err);
+    PH_TRY(ph_checkpoint_get(db, NULL, &checkpoint, err));
     checkpoint.state = PH_MIGRATION_COMPLETE;
-    result = result == PH_OK ? ph_checkpoint_set(db, NULL, &checkpoint, err) : result;
-    return result == PH_OK ? ph_migration_admit_server(db, err) : result;
+    PH_TRY(ph_checkpoint_set(db, NULL, &checkpoint, err));
+    return ph_migration_admit_server(db, err);
 }
 
 int ph_standby_report_get(struct ph_db *db, const char *token_name, struct ph_standby_report *out_report,

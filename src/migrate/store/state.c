@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/migration-private.h"
@@ -28,11 +29,10 @@ static struct ph_bytes name_of(const struct ph_uuid *id, struct ph_arena *arena)
 int ph_checkpoint_get(struct ph_db *db, const struct ph_uuid *id, struct ph_checkpoint *out_checkpoint,
                       struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 256};
     struct ph_task_progress row = {0};
     struct ph_error cause = {0};
     *out_checkpoint = (struct ph_checkpoint){PH_MIGRATION_NONE};
-    ph_arena_init(&arena, 256);
     const int result = ph_store_task_progress_get(db, name_of(id, &arena), &arena, &row, &cause);
     for (unsigned state = PH_MIGRATION_COPYING; result == PH_OK && state <= PH_MIGRATION_SERVED; state++) {
         if (ph_bytes_eq(row.state, ph_bytes_str(state_names[state])) && row.position.len == PH_DIGEST_BYTES) {
@@ -40,7 +40,6 @@ int ph_checkpoint_get(struct ph_db *db, const struct ph_uuid *id, struct ph_chec
             memcpy(out_checkpoint->digest, row.position.ptr, PH_DIGEST_BYTES);
         }
     }
-    ph_arena_fini(&arena);
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
@@ -59,9 +58,8 @@ void ph_checkpoint_put(struct ph_plan *plan, const struct ph_uuid *id, const str
 int ph_checkpoint_set(struct ph_db *db, const struct ph_uuid *id, const struct ph_checkpoint *checkpoint,
                       struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 1024};
     struct ph_plan plan;
-    ph_arena_init(&arena, 1024);
     ph_plan_init(&plan, &arena);
     if (id == NULL && checkpoint->state == PH_MIGRATION_COMPLETE) {
         ph_baseline_drop(&plan);
@@ -71,22 +69,20 @@ int ph_checkpoint_set(struct ph_db *db, const struct ph_uuid *id, const struct p
         ph_checkpoint_put(&plan, &queue, &(struct ph_checkpoint){PH_MIGRATION_NONE});
     }
     ph_checkpoint_put(&plan, id, checkpoint);
-    const int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }
 
 int ph_migration_admit_server(struct ph_db *db, struct ph_error *err)
 {
     struct ph_checkpoint checkpoint;
-    const int result = ph_checkpoint_get(db, NULL, &checkpoint, err);
-    if (result == PH_OK && checkpoint.state == PH_MIGRATION_COPYING) {
+    PH_TRY(ph_checkpoint_get(db, NULL, &checkpoint, err));
+    if (checkpoint.state == PH_MIGRATION_COPYING) {
         return ph_fail(err, PH_EINVALID,
                        "the migration into this store is unfinished: stop the old servers, and run "
                        "`posthouse store migrate` once more");
     }
-    if (result != PH_OK || checkpoint.state != PH_MIGRATION_COMPLETE) {
-        return result;
+    if (checkpoint.state != PH_MIGRATION_COMPLETE) {
+        return PH_OK;
     }
     checkpoint.state = PH_MIGRATION_SERVED;
     return ph_checkpoint_set(db, NULL, &checkpoint, err);
@@ -110,7 +106,7 @@ static bool is_another_process(struct ph_bytes name)
 
 int ph_migration_processes(struct ph_db *db, char *out_names, size_t size, struct ph_error *err)
 {
-    struct ph_rows *rows = NULL;
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     out_names[0] = '\0';
     if (ph_db_traits(db)->is_local) {
         return PH_OK;
@@ -124,6 +120,5 @@ int ph_migration_processes(struct ph_db *db, char *out_names, size_t size, struc
                            (const char *)name.ptr);
         }
     }
-    ph_rows_end(&rows);
     return result;
 }

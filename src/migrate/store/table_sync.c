@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a table as a list of records, and makes the target's table equal to the source's. */
+#include "base/local.h"
 #include "db/optional.h"
 #include "db/sending.h"
 #include "db/trusted_date.h"
@@ -61,16 +62,14 @@ int ph_table_read(const struct ph_table *table, const struct ph_table_reading *r
         (table->is_for_sending && !ph_db_has_sending_tables(db))) {
         return PH_OK;
     }
-    int result;
     if (reading->key != NULL && table->read_key != NULL) {
-        result = table->read_key(reading);
+        PH_TRY(table->read_key(reading));
     } else {
-        result =
-            table->read != NULL ? table->read(table, reading) : ph_table_scan(table, reading, NULL, NULL);
+        PH_TRY(table->read != NULL ? table->read(table, reading) : ph_table_scan(table, reading, NULL, NULL));
     }
-    return result == PH_OK && reading->out->has_overflowed
+    return reading->out->has_overflowed
                ? ph_fail(reading->err, PH_ELIMIT, "table %s does not fit in memory", table->name)
-               : result;
+               : PH_OK;
 }
 
 /* ---- Writing ---- */
@@ -134,10 +133,7 @@ static int put_row(void *ctx, const struct ph_flat_row *source, const struct ph_
     for (size_t i = source->count; target != NULL && i < PH_FLAT_ROW_FIELDS_MAX; i++) {
         row.at[i] = target->at[i];
     }
-    const int result = make_room(s, &row);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(make_room(s, &row));
     if (s->table->put != NULL) {
         return s->table->put(s->m, s->mailbox, row.at, &s->plan);
     }
@@ -156,23 +152,19 @@ static int count_difference(void *ctx, const struct ph_flat_row *source, const s
 /* Counts the differences, and with WRITES also corrects them. */
 static int compare(struct syncing *s, const struct ph_flat_rows *source, int64_t since_ms, bool writes)
 {
-    struct ph_buf list = PH_BUF(SIZE_MAX);
-    struct ph_flat_rows target = {0};
+    PH_LOCAL(ph_buf_wipe) struct ph_buf list = PH_BUF(SIZE_MAX);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows target = {0};
     const struct ph_table_reading reading = {s->m->target, since_ms, s->mailbox, &list, s->m->err};
     s->differences = 0;
-    int result = ph_table_read(s->table, &reading);
-    if (result == PH_OK) {
-        result = ph_flat_rows_index(&target, ph_buf_view(&list), source->types, source->key_count, s->m->err);
-    }
-    result = result == PH_OK ? ph_flat_rows_compare(source, &target, false, count_difference, s) : result;
+    PH_TRY(ph_table_read(s->table, &reading));
+    PH_TRY(ph_flat_rows_index(&target, ph_buf_view(&list), source->types, source->key_count, s->m->err));
+    PH_TRY(ph_flat_rows_compare(source, &target, false, count_difference, s));
     ph_flat_rows_pair *const steps[] = {remove_row, put_row};
-    for (size_t i = 0; result == PH_OK && writes && i < 2; i++) {
-        result = ph_flat_rows_compare(source, &target, false, steps[i], s);
-        result = result == PH_OK ? ph_migration_flush(s->m, &s->plan) : result;
+    for (size_t i = 0; writes && i < 2; i++) {
+        PH_TRY(ph_flat_rows_compare(source, &target, false, steps[i], s));
+        PH_TRY(ph_migration_flush(s->m, &s->plan));
     }
-    ph_flat_rows_fini(&target);
-    ph_buf_wipe(&list);
-    return result;
+    return PH_OK;
 }
 
 int ph_table_sync(struct ph_migration *m, const struct ph_table *table, const struct ph_uuid *mailbox,
@@ -208,9 +200,7 @@ int ph_audit_log_copy(struct ph_migration *m, const struct ph_table *table, int6
     if (m->options->audit_days == 0) {
         return PH_OK;
     }
-    struct ph_buf list = PH_BUF(SIZE_MAX);
-    int result = ph_selection_read_table(m, table, since_ms, &list);
-    result = result == PH_OK ? ph_table_sync(m, table, NULL, since_ms, ph_buf_view(&list)) : result;
-    ph_buf_wipe(&list);
-    return result;
+    PH_LOCAL(ph_buf_wipe) struct ph_buf list = PH_BUF(SIZE_MAX);
+    PH_TRY(ph_selection_read_table(m, table, since_ms, &list));
+    return ph_table_sync(m, table, NULL, since_ms, ph_buf_view(&list));
 }

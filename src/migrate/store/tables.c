@@ -4,6 +4,7 @@
  */
 #include "account/mapping/groups.h"
 #include "auth/credential/user_tokens.h"
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "db/trusted_date.h"
 #include "mailbox/tree/james_names.h"
@@ -144,9 +145,8 @@ static int read_mappings_of(const struct ph_table_reading *r)
         return ph_store_mapping_search(r->store->db, &own, add_mapping, r->out, r->err);
     }
     const struct ph_mapping_search search = {.to = r->key->at[0].bytes};
-    const int result = ph_store_mapping_each(r->store->db, search.to, add_mapping, r->out, r->err);
-    return result == PH_OK ? ph_store_mapping_search(r->store->db, &search, add_mapping, r->out, r->err)
-                           : result;
+    PH_TRY(ph_store_mapping_each(r->store->db, search.to, add_mapping, r->out, r->err));
+    return ph_store_mapping_search(r->store->db, &search, add_mapping, r->out, r->err);
 }
 
 static int read_limits_of(const struct ph_table_reading *r)
@@ -155,13 +155,13 @@ static int read_limits_of(const struct ph_table_reading *r)
     const struct ph_bytes user = r->key->at[0].bytes;
     const enum ph_quota_scope scope = ph_bytes_starts(user, PH_BYTES("@")) ? PH_QUOTA_DOMAIN : PH_QUOTA_USER;
     const struct ph_bytes name = ph_bytes_from(user, scope == PH_QUOTA_DOMAIN ? 1 : 0);
-    const int result = ph_store_quota_limits_get(r->store->db, user, limits, r->err);
-    for (enum ph_quota_type type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    PH_TRY(ph_store_quota_limits_get(r->store->db, user, limits, r->err));
+    for (enum ph_quota_type type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (limits[scope].is_set[type]) {
             (void)add_limit(&(struct ph_quota_limit_row){scope, name, type, limits[scope].max[type]}, r->out);
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int add_token(const struct ph_admin_token_row *row, void *ctx)
@@ -180,8 +180,7 @@ static int read_link_of(const struct ph_table_reading *r)
 {
     struct ph_user_row user = {0};
     struct ph_bytes name = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     int result = ph_store_user_get(r->store->db, r->key->at[0].bytes, &arena, &user, r->err);
     if (result == PH_OK && ph_bytes_eq(user.alg, PH_DIRECTORY_ALG)) {
         result = ph_store_directory_link_get(r->store->db, user.password, &arena, &name, r->err);
@@ -189,7 +188,6 @@ static int read_link_of(const struct ph_table_reading *r)
     if (name.len > 0) {
         ph_flat_row_put(r->out, ph_text(user.password), ph_text(name));
     }
-    ph_arena_fini(&arena);
     return result;
 }
 

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/backup/encrypted_site.h"
 
-#include <stdlib.h>
-
 #include "auth/auth.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 static const char CONTEXT[] = "site.json";
@@ -14,16 +13,13 @@ json_t *ph_site_encrypt(const struct ph_cipher *cipher, const json_t *site)
         return json_deep_copy(site);
     }
     const size_t len = json_dumpb(site, NULL, 0, JSON_COMPACT);
-    uint8_t *value = ph_alloc(len + PH_CIPHER_OVERHEAD);
+    PH_LOCAL_HEAP uint8_t *value = ph_alloc(len + PH_CIPHER_OVERHEAD);
     uint8_t *plain = value + PH_CIPHER_HEAD_BYTES;
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     (void)json_dumpb(site, (char *)plain, len, JSON_COMPACT);
     ph_cipher_encrypt(cipher, ph_bytes_str(CONTEXT), ph_bytes_of(plain, len), value);
     ph_base64_encode(ph_bytes_of(value, len + PH_CIPHER_OVERHEAD), &text);
-    json_t *stored = json_pack("{s:s}", "encrypted", ph_buf_cstr(&text));
-    ph_buf_fini(&text);
-    free(value);
-    return stored;
+    return json_pack("{s:s}", "encrypted", ph_buf_cstr(&text));
 }
 
 json_t *ph_site_decrypt(const struct ph_cipher *cipher, json_t *stored)

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "task/backup/backup-private.h"
 
 struct addition {
@@ -33,18 +34,14 @@ static int copy_day(const struct addition *a, const char *source, struct ph_back
 {
     struct ph_backup_path part;
     struct ph_backup_path target;
-    int result = ph_backup_join(&part, a->err, a->options->directory, "files", "new");
-    result = result == PH_OK ? ph_backup_remove_tree(part.text, a->err) : result;
-    if (result == PH_OK) {
-        result = ph_backup_take_file(a->options, a->options->owner, source, part.text, 0, out_file, a->err);
+    PH_TRY(ph_backup_join(&part, a->err, a->options->directory, "files", "new"));
+    PH_TRY(ph_backup_remove_tree(part.text, a->err));
+    PH_TRY(ph_backup_take_file(a->options, a->options->owner, source, part.text, 0, out_file, a->err));
+    PH_TRY(ph_backup_join(&target, a->err, a->options->directory, "files", out_file->digest));
+    if (rename(part.text, target.text) != 0) {
+        return ph_fail_errno(a->err, ph_error_class_of_errno(errno), errno, "%.180s", target.text);
     }
-    if (result == PH_OK) {
-        result = ph_backup_join(&target, a->err, a->options->directory, "files", out_file->digest);
-    }
-    if (result == PH_OK && rename(part.text, target.text) != 0) {
-        result = ph_fail_errno(a->err, ph_error_class_of_errno(errno), errno, "%.180s", target.text);
-    }
-    return result;
+    return PH_OK;
 }
 
 static int add_day(const struct addition *a, const char *as)
@@ -122,15 +119,10 @@ static int add_site(const struct addition *a)
     struct ph_backup_path path;
     struct ph_backup_path listed;
     struct ph_backup_file file = {0};
-    int result = ph_backup_join(&path, a->err, a->options->directory, "generations", "new", PH_BACKUP_SITE);
-    if (result == PH_OK) {
-        result = ph_backup_join(&listed, a->err, "generations", a->counts->generation, PH_BACKUP_SITE);
-    }
-    result = result == PH_OK ? ph_backup_write_json(a->options->stored_site, path.text, a->err) : result;
-    result = result == PH_OK ? ph_backup_digest(path.text, 0, &file, a->err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_backup_join(&path, a->err, a->options->directory, "generations", "new", PH_BACKUP_SITE));
+    PH_TRY(ph_backup_join(&listed, a->err, "generations", a->counts->generation, PH_BACKUP_SITE));
+    PH_TRY(ph_backup_write_json(a->options->stored_site, path.text, a->err));
+    PH_TRY(ph_backup_digest(path.text, 0, &file, a->err));
     (void)add(a, listed.text, PH_BACKUP_SITE, &file, true);
     const json_t *files = json_object_get(site, "files");
     json_t *paths = json_array();

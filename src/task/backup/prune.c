@@ -18,6 +18,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/path_error.h"
 #include "task/backup/backup-private.h"
 
@@ -133,24 +134,22 @@ static json_t *count_expired_paths(const struct pruning *p)
 {
     json_t *counts = json_object();
     for (size_t i = 0; i < p->expired; i++) {
-        json_t *manifest = NULL;
+        json_auto_t *manifest = NULL;
         const json_t *entry = NULL;
         (void)!ph_backup_read_manifest(p->directory, name_at(p, i), &manifest, NULL);
         for (size_t k = 0; (entry = ph_backup_manifest_entry(manifest, k)) != NULL; k++) {
             const char *path = ph_backup_text(entry, "path");
             json_object_set_new(counts, path, json_integer(ph_json_number(counts, path) + 1));
         }
-        json_decref(manifest);
     }
     return counts;
 }
 
 static int verify_heir(struct pruning *p, uint64_t bytes_per_second)
 {
-    json_t *counts = count_expired_paths(p);
+    json_auto_t *counts = count_expired_paths(p);
     const json_t *files = json_object_get(p->heir, "files");
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(files); i++) {
+    for (size_t i = 0; i < json_array_size(files); i++) {
         const json_t *entry = json_array_get(files, i);
         const char *listed = ph_backup_text(entry, "path");
         struct ph_backup_path path;
@@ -160,14 +159,13 @@ static int verify_heir(struct pruning *p, uint64_t bytes_per_second)
              ph_backup_digest(path.text, bytes_per_second, &found, NULL) != PH_OK ||
              !ph_backup_is_same(entry, &found))) {
             p->has_rotted = true;
-            result = ph_fail(p->err, PH_ECORRUPT,
-                             "%s is damaged or missing, and an older generation may have the last good copy: "
-                             "remove that file, and back up again",
-                             listed);
+            return ph_fail(p->err, PH_ECORRUPT,
+                           "%s is damaged or missing, and an older generation may have the last good copy: "
+                           "remove that file, and back up again",
+                           listed);
         }
     }
-    json_decref(counts);
-    return result;
+    return PH_OK;
 }
 
 static uint64_t gap_before_us(const struct pruning *p, size_t index)
@@ -204,17 +202,17 @@ static int remove_generations(const char *directory, int generations_fd, const j
                               uint64_t *removed, struct ph_error *err)
 {
     struct ph_backup_path old;
-    int result = ph_backup_join(&old, err, directory, "generations", "old");
-    result = result == PH_OK ? ph_backup_remove_tree(old.text, err) : result;
-    for (size_t i = 0; i < count && result == PH_OK; i++) {
+    PH_TRY(ph_backup_join(&old, err, directory, "generations", "old"));
+    PH_TRY(ph_backup_remove_tree(old.text, err));
+    for (size_t i = 0; i < count; i++) {
         const char *name = json_string_value(json_array_get(names, i));
         if (renameat(generations_fd, name, generations_fd, "old") != 0 || fsync(generations_fd) != 0) {
             return fail_path(err, old.text);
         }
         ++*removed;
-        result = ph_backup_remove_tree(old.text, err);
+        PH_TRY(ph_backup_remove_tree(old.text, err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int remove_unused(const char *directory, const char *folder, const json_t *used, struct ph_error *err)

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "blob/format/record.h"
 #include "blob/segment/rows.h"
 #include "task/backup/backup-private.h"
@@ -66,20 +67,14 @@ static int copy_database(struct copying *c)
     struct ph_backup_path path;
     struct ph_backup_path listed;
     struct ph_backup_file file = {0};
-    int result =
-        ph_backup_join(&path, c->err, c->options->directory, PH_BACKUP_UNFINISHED, PH_BACKUP_DATABASE);
-    if (result == PH_OK) {
-        result = ph_backup_join(&listed, c->err, "generations", c->counts->generation, PH_BACKUP_DATABASE);
-    }
-    result = result == PH_OK ? save_database(c, path.text) : result;
-    result = result == PH_OK ? ph_sqlite_snapshot_open_copy(path.text, &c->records.database, c->err) : result;
-    result = result == PH_OK ? ph_sqlite_snapshot_check(c->records.database, c->err) : result;
-    result =
-        result == PH_OK ? ph_backup_digest(path.text, c->options->bytes_per_second, &file, c->err) : result;
-    if (result == PH_OK) {
-        (void)add_file(c, listed.text, PH_BACKUP_DATABASE, &file, true);
-    }
-    return result;
+    PH_TRY(ph_backup_join(&path, c->err, c->options->directory, PH_BACKUP_UNFINISHED, PH_BACKUP_DATABASE));
+    PH_TRY(ph_backup_join(&listed, c->err, "generations", c->counts->generation, PH_BACKUP_DATABASE));
+    PH_TRY(save_database(c, path.text));
+    PH_TRY(ph_sqlite_snapshot_open_copy(path.text, &c->records.database, c->err));
+    PH_TRY(ph_sqlite_snapshot_check(c->records.database, c->err));
+    PH_TRY(ph_backup_digest(path.text, c->options->bytes_per_second, &file, c->err));
+    (void)add_file(c, listed.text, PH_BACKUP_DATABASE, &file, true);
+    return PH_OK;
 }
 
 /* ---- Choosing the segments ---- */
@@ -173,11 +168,8 @@ static int copy_segment(struct copying *c, struct ph_backup_segment *segment)
     segment->is_new = true;
     segment->is_damaged = false;
     segment->needs_check = !segment->is_missing;
-    int result = ph_backup_join(&source, c->err, c->store, name_of(segment->number).text);
-    result = result == PH_OK ? ph_backup_join(&target, c->err, options->directory, segment->path) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_backup_join(&source, c->err, c->store, name_of(segment->number).text));
+    PH_TRY(ph_backup_join(&target, c->err, options->directory, segment->path));
     /* The working copy is a part of the backup, and no server writes to it. */
     if (options->working_copy != NULL && segment->shared[0] != '\0' && link(source.text, target.text) == 0) {
         return ph_backup_digest(target.text, 0, &segment->file, c->err);
@@ -203,8 +195,7 @@ static int copy_segments(struct copying *c)
 /* Takes the store's file where the shared copy turned out to be damaged. */
 static int copy_again(struct copying *c)
 {
-    int result = PH_OK;
-    for (size_t i = 0; i < c->records.segments.count && result == PH_OK; i++) {
+    for (size_t i = 0; i < c->records.segments.count; i++) {
         struct ph_backup_segment *segment = &c->records.segments.items[i];
         if (segment->is_damaged && !segment->is_new) {
             size_t kept = 0;
@@ -214,10 +205,10 @@ static int copy_again(struct copying *c)
                 kept += damage.segment != segment->number;
             }
             c->records.damaged.count = kept;
-            result = copy_segment(c, segment);
+            PH_TRY(copy_segment(c, segment));
         }
     }
-    return result == PH_OK ? ph_backup_check_records(&c->records, c->err) : result;
+    return ph_backup_check_records(&c->records, c->err);
 }
 
 /* An older generation may need a record that this one no longer verifies, so a different file of the same size stays. */
@@ -226,12 +217,11 @@ static int share(const struct copying *c, struct ph_backup_segment *segment)
     struct ph_backup_path from;
     struct ph_backup_path to;
     struct ph_backup_file present = {0};
-    int result = ph_backup_join(&from, c->err, c->options->directory, segment->path);
-    result = result == PH_OK ? ph_backup_join(&to, c->err, c->options->directory, segment->shared) : result;
-    if (result != PH_OK ||
-        (ph_backup_digest(to.text, c->options->bytes_per_second, &present, NULL) == PH_OK &&
-         present.octets == segment->file.octets && strcmp(present.digest, segment->file.digest) != 0)) {
-        return result;
+    PH_TRY(ph_backup_join(&from, c->err, c->options->directory, segment->path));
+    PH_TRY(ph_backup_join(&to, c->err, c->options->directory, segment->shared));
+    if (ph_backup_digest(to.text, c->options->bytes_per_second, &present, NULL) == PH_OK &&
+        present.octets == segment->file.octets && strcmp(present.digest, segment->file.digest) != 0) {
+        return PH_OK;
     }
     if (rename(from.text, to.text) != 0) {
         return fail_path(c, to.text);

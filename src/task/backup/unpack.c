@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "blob/segment/borrowed.h"
 #include "task/backup/backup-private.h"
 
@@ -17,11 +18,11 @@ static int borrow(const char *source, const char *target, struct ph_backup_file 
     char absolute[PATH_MAX];
     char link[PATH_MAX + sizeof PH_SEGMENT_BORROWED_SUFFIX];
     (void)snprintf(link, sizeof link, "%s" PH_SEGMENT_BORROWED_SUFFIX, target);
-    const int result = out_file == NULL ? PH_OK : ph_backup_digest(source, 0, out_file, err);
-    if (result == PH_OK && (realpath(source, absolute) == NULL || symlink(absolute, link) != 0)) {
+    PH_TRY(out_file == NULL ? PH_OK : ph_backup_digest(source, 0, out_file, err));
+    if (realpath(source, absolute) == NULL || symlink(absolute, link) != 0) {
         return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "cannot link to %.180s", source);
     }
-    return result;
+    return PH_OK;
 }
 
 static int unpack_file(const char *directory, const json_t *file, const char *target, bool borrows,
@@ -54,17 +55,16 @@ static int unpack(const char *directory, const char *generation, const char *tar
                   bool checks_segments, struct ph_error *err)
 {
     struct ph_backup_path segments;
-    json_t *manifest = NULL;
-    int result = ph_backup_read_manifest(directory, generation, &manifest, err);
-    result = result == PH_OK ? ph_backup_join(&segments, err, target, "segments") : result;
-    result = result == PH_OK ? ph_backup_make_directory(target, err) : result;
-    result = result == PH_OK ? ph_backup_make_directory(segments.text, err) : result;
+    json_auto_t *manifest = NULL;
+    PH_TRY(ph_backup_read_manifest(directory, generation, &manifest, err));
+    PH_TRY(ph_backup_join(&segments, err, target, "segments"));
+    PH_TRY(ph_backup_make_directory(target, err));
+    PH_TRY(ph_backup_make_directory(segments.text, err));
     const json_t *files = json_object_get(manifest, "files");
-    for (size_t i = 0; result == PH_OK && i < json_array_size(files); i++) {
-        result = unpack_file(directory, json_array_get(files, i), target, borrows, checks_segments, err);
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        PH_TRY(unpack_file(directory, json_array_get(files, i), target, borrows, checks_segments, err));
     }
-    json_decref(manifest);
-    return result;
+    return PH_OK;
 }
 
 int ph_backup_unpack(const char *directory, const char *generation, const char *target, bool borrows,

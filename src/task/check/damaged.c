@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/check/damaged.h"
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/segment/rows.h"
 #include "db/statement_ids.h"
@@ -73,28 +74,27 @@ int ph_damaged_scan_step(struct ph_db *db, struct ph_blob_store *blobs, struct p
 {
     struct ph_segment_damage damage;
     scan->count = 0;
-    int result = ph_segment_damage_get(blobs, &damage, err);
-    if (result != PH_OK || scan->part == PH_DAMAGED_END) {
-        return result;
+    PH_TRY(ph_segment_damage_get(blobs, &damage, err));
+    if (scan->part == PH_DAMAGED_END) {
+        return PH_OK;
     }
     const bool reads_rows = damage.segments > 0 || scan->includes_rowless;
     if (damage.records == 0 && !reads_rows) {
         scan->part = PH_DAMAGED_END;
         return PH_OK;
     }
-    struct parts *page = ph_alloc(STEP_ROWS * sizeof *page);
+    PH_LOCAL_HEAP struct parts *page = ph_alloc(STEP_ROWS * sizeof *page);
     size_t count = 0;
     size_t done = 0;
-    result = read_page(db, scan, page, &count, err);
-    for (; result == PH_OK && done < count && scan->count < PH_DAMAGED_PAGE_MAX; done++) {
-        result = add_if_damaged(blobs, &page[done], reads_rows, scan, err);
+    PH_TRY(read_page(db, scan, page, &count, err));
+    for (; done < count && scan->count < PH_DAMAGED_PAGE_MAX; done++) {
+        PH_TRY(add_if_damaged(blobs, &page[done], reads_rows, scan, err));
     }
-    if (result == PH_OK && done == count && count < STEP_ROWS) {
+    if (done == count && count < STEP_ROWS) {
         scan->part = scan->part == PH_DAMAGED_IN_MAILBOXES ? PH_DAMAGED_IN_QUEUE : PH_DAMAGED_END;
         scan->after = (struct ph_uuid){0};
     }
-    free(page);
-    return result;
+    return PH_OK;
 }
 
 /* ---- One message ---- */
@@ -155,21 +155,21 @@ int ph_damaged_replace(struct ph_db *db, struct ph_blob_store *blobs,
                        struct ph_error *err)
 {
     struct layout layout;
-    int result = read_layout(db, blobs, message, &layout, err);
+    PH_TRY(read_layout(db, blobs, message, &layout, err));
     const uint64_t size = layout.sizes[0] + layout.sizes[1];
     const uint64_t offered = content == NULL ? 0 : content->size;
-    if (result == PH_OK && offered != size) {
+    if (offered != size) {
         return ph_fail(err, PH_ECONFLICT, "the other copy has %llu bytes instead of %llu",
                        (unsigned long long)offered, (unsigned long long)size);
     }
-    for (unsigned i = 0; result == PH_OK && i < layout.parts.count; i++) {
+    for (unsigned i = 0; i < layout.parts.count; i++) {
         const struct ph_blob_item item = {
             .kind = kind_of(message, i, layout.parts.count),
             .content = {.spool = content, .offset = i == 0 ? 0 : layout.sizes[0], .length = layout.sizes[i]},
         };
         if (layout.is_damaged[i]) {
-            result = ph_segment_store_replace(blobs, &layout.parts.ids[i], &item, is_trusted, err);
+            PH_TRY(ph_segment_store_replace(blobs, &layout.parts.ids[i], &item, is_trusted, err));
         }
     }
-    return result;
+    return PH_OK;
 }

@@ -16,14 +16,11 @@ enum { TAIL_BYTES = 4 << 20, FILES_MAX = 2 };
 
 static bool parse_stored(const char *line, size_t len, struct ph_uuid *out_message)
 {
-    json_t *event = json_loadb(line, len, 0, NULL);
+    json_auto_t *event = json_loadb(line, len, 0, NULL);
     const char *name = NULL;
     const char *id = NULL;
-    bool is_stored = event != NULL &&
-                     json_unpack(event, "{s:s, s:[s]}", "event", &name, "messages", &id) == 0 &&
-                     strcmp(name, "stored") == 0 && ph_uuid_parse(ph_bytes_str(id), out_message) == PH_OK;
-    json_decref(event);
-    return is_stored;
+    return event != NULL && json_unpack(event, "{s:s, s:[s]}", "event", &name, "messages", &id) == 0 &&
+           strcmp(name, "stored") == 0 && ph_uuid_parse(ph_bytes_str(id), out_message) == PH_OK;
 }
 
 static bool find_in_file(const char *path, struct ph_uuid *out_message)

@@ -2,6 +2,7 @@
 /* The outbound queue: each record must decode, and its content must have a row. content.c verifies the content itself. */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "queue/record.h"
 #include "task/check/check-private.h"
@@ -43,20 +44,17 @@ int ph_check_queue(struct ph_check *check)
     struct ph_check_row rows[PAGE_ROWS];
     struct ph_value key = ph_uuid_value(&lowest_id);
     struct ph_error reason = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = PH_OK;
+    PH_LOCAL_ARENA(arena);
     int read = PH_OK;
     size_t count = PAGE_ROWS;
-    while (result == PH_OK && read == PH_OK && count == PAGE_ROWS) {
+    while (read == PH_OK && count == PAGE_ROWS) {
         ph_arena_reset(&arena);
         read = ph_check_page(check, &pass, &key, PAGE_ROWS, &arena, rows, &count, &reason);
-        for (size_t i = 0; i < count && result == PH_OK; i++) {
+        for (size_t i = 0; i < count; i++) {
             key = rows[i].cells[QUEUE_ID];
-            result = check_row(check, &rows[i]);
+            PH_TRY(check_row(check, &rows[i]));
         }
-        result = result == PH_OK ? ph_check_went_on(check) : result;
+        PH_TRY(ph_check_went_on(check));
     }
-    ph_arena_fini(&arena);
-    return result == PH_OK && read != PH_OK ? ph_check_read_failed(check, &reason) : result;
+    return read != PH_OK ? ph_check_read_failed(check, &reason) : PH_OK;
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/pace.h"
 #include "base/thread.h"
@@ -30,8 +31,7 @@ static struct position load(struct ph_db *db)
 {
     struct position position = {0};
     struct ph_task_progress row;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     if (ph_store_task_progress_get(db, ROW_NAME, &arena, &row, &(struct ph_error){0}) == PH_OK) {
         const size_t space = ph_bytes_find(row.state, ' ');
         position.is_unfinished = row.position.len == sizeof position.after;
@@ -41,25 +41,22 @@ static struct position load(struct ph_db *db)
         (void)!ph_bytes_to_u64(ph_bytes_first(row.state, space), &position.started_ms);
         (void)!ph_bytes_to_u64(ph_bytes_from(ph_bytes_from(row.state, space), 1), &position.unlisted);
     }
-    ph_arena_fini(&arena);
     return position;
 }
 
 static void save(struct ph_db *db, const struct position *position)
 {
     char state[48];
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     (void)snprintf(state, sizeof state, "%llu %llu", (unsigned long long)position->started_ms,
                    (unsigned long long)position->unlisted);
     const struct ph_task_progress row = {
         ph_bytes_of(&position->after, position->is_unfinished ? sizeof position->after : 0),
         ph_bytes_str(state)};
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_task_progress_put(&plan, ROW_NAME, &row, (int64_t)position->started_ms);
     (void)!ph_db_apply(db, &plan, &(struct ph_error){0});
-    ph_arena_fini(&arena);
 }
 
 /* ---- Reading ---- */
@@ -84,7 +81,7 @@ static int read_rest(const struct ph_check_options *options, struct position *po
     struct ph_check check = {
         .options = options, .counts = counts, .err = err, .rested_us = ph_mono_us(&ph_clock_system)};
     struct ph_pace pace = {.per_second = options->bytes_per_second, .pause_min_us = PH_PACE_SLICE_US};
-    struct ph_check_row *rows = ph_alloc(PH_CHECK_PAGE_ROWS * sizeof *rows);
+    PH_LOCAL_HEAP struct ph_check_row *rows = ph_alloc(PH_CHECK_PAGE_ROWS * sizeof *rows);
     uint64_t save_due_us = ph_after_ms(SAVE_MS);
     size_t count = PH_CHECK_PAGE_ROWS;
     /* If this fails, the blobs of a missing segment are listed one by one. */
@@ -105,7 +102,6 @@ static int read_rest(const struct ph_check_options *options, struct position *po
             }
         }
     }
-    free(rows);
     return result;
 }
 

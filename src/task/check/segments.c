@@ -11,6 +11,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/format/record.h"
 #include "blob/segment/rows.h"
@@ -164,15 +165,14 @@ static int report_saved(const struct segments *s, uint32_t number)
 
 static int check_saved(const struct segments *s)
 {
-    uint32_t *numbers = NULL;
+    PH_LOCAL_HEAP uint32_t *numbers = NULL;
     size_t count = 0;
-    int result = ph_segment_unnamed_list(s->check->options->blobs, &numbers, &count, s->check->err);
-    for (size_t i = 0; i < count && result == PH_OK; i++) {
-        result = report_saved(s, numbers[i]);
-        result = result == PH_OK ? ph_check_went_on(s->check) : result;
+    PH_TRY(ph_segment_unnamed_list(s->check->options->blobs, &numbers, &count, s->check->err));
+    for (size_t i = 0; i < count; i++) {
+        PH_TRY(report_saved(s, numbers[i]));
+        PH_TRY(ph_check_went_on(s->check));
     }
-    free(numbers);
-    return result;
+    return PH_OK;
 }
 
 int ph_check_segments(struct ph_check *check)

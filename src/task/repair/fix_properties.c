@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/repair/fix_properties.h"
 
+#include "base/local.h"
 #include "db/cluster.h"
 #include "store/cluster/fill_time.h"
 #include "store/message/properties.h"
@@ -68,7 +69,7 @@ static int fill(const struct ph_repair_options *options, const struct ph_message
     for (unsigned attempt = 0;; attempt++) {
         const uint64_t at_us = ph_fill_time_us(attempt, row->written_us, ph_db_message_time_us(options->db));
         struct ph_properties_row stored;
-        int result = ph_store_properties_get(options->db, &row->message_id, &stored, exists, err);
+        const int result = ph_store_properties_get(options->db, &row->message_id, &stored, exists, err);
         *out_is_filled = result == PH_OK && *exists && stored.has_properties;
         if (result != PH_OK || !*exists || *out_is_filled || attempt == PH_FILL_ATTEMPTS) {
             return result;
@@ -76,10 +77,7 @@ static int fill(const struct ph_repair_options *options, const struct ph_message
         struct ph_plan plan;
         ph_plan_init(&plan, arena);
         ph_store_properties_fill(&plan, row, at_us);
-        result = ph_db_apply(options->db, &plan, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_db_apply(options->db, &plan, err));
     }
 }
 
@@ -90,14 +88,14 @@ static int repair_message(struct ph_repair_run *run, const struct ph_uuid *id, s
     struct ph_repair_finding finding = {.kind = KIND_MISSING, .message = *id};
     struct ph_properties_row row;
     bool exists;
-    int result = ph_store_properties_get(options->db, id, &row, &exists, err);
-    if (result != PH_OK || !exists || row.has_properties) {
-        return result;
+    PH_TRY(ph_store_properties_get(options->db, id, &row, &exists, err));
+    if (!exists || row.has_properties) {
+        return PH_OK;
     }
     if (options->is_dry_run) {
         return ph_repair_report(run, &finding, err);
     }
-    result = parse_content(options->blobs, &row.message, arena, err);
+    int result = parse_content(options->blobs, &row.message, arena, err);
     if (result == PH_OK) {
         result = fill(options, &row.message, arena, &exists, &finding.is_repaired, err);
     } else if (result == PH_ENOTFOUND || result == PH_ECORRUPT) {

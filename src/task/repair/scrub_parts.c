@@ -2,6 +2,7 @@
 #include "task/repair/scrub_parts.h"
 
 #include "base/future.h"
+#include "base/local.h"
 #include "db/optional.h"
 #include "store/cluster/node_list.h"
 #include "task/repair/repair.h"
@@ -16,16 +17,14 @@ static uint64_t number_of(const json_t *arguments, const char *key, uint64_t max
 
 bool ph_scrub_part_parse(struct ph_bytes arguments, struct ph_scrub_part *out_part)
 {
-    json_t *object =
+    json_auto_t *object =
         arguments.len == 0 ? NULL : json_loadb((const char *)arguments.ptr, arguments.len, 0, NULL);
     const unsigned parts = (unsigned)number_of(object, "parts", PH_SCRUB_PARTS_MAX);
     *out_part = (struct ph_scrub_part){.part = (unsigned)number_of(object, "part", parts),
                                        .parts = parts,
                                        .round_ms = (int64_t)number_of(object, "round", INT64_MAX)};
-    const bool is_part = out_part->part != 0 && out_part->round_ms != 0 && json_object_size(object) == 4 &&
-                         json_is_true(json_object_get(object, "scrub"));
-    json_decref(object);
-    return is_part;
+    return out_part->part != 0 && out_part->round_ms != 0 && json_object_size(object) == 4 &&
+           json_is_true(json_object_get(object, "scrub"));
 }
 
 json_t *ph_scrub_part_arguments(const struct ph_scrub_part *part)
@@ -43,7 +42,7 @@ unsigned ph_scrub_part_count(struct ph_db *db, const char *operation)
     if (repair == NULL || !repair->resumes_by_token || is_upgrading) {
         return 1;
     }
-    ph_node_rows nodes = {0};
+    PH_LOCAL_HEAP ph_node_rows nodes = {0};
     struct ph_error ignored = {0};
     unsigned count = 0;
     if (ph_store_node_list(db, &nodes, &ignored) == PH_OK) {
@@ -51,7 +50,6 @@ unsigned ph_scrub_part_count(struct ph_db *db, const char *operation)
             count += nodes.items[i].is_server ? 1 : 0;
         }
     }
-    ph_array_fini(&nodes);
     return count == 0 ? 1 : count;
 }
 
