@@ -3,6 +3,7 @@
 #include <jose/jose.h>
 
 #include "acme/acme-private.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { BODY_MAX_BYTES = 256 * 1024, REQUEST_SECONDS = 30, NONCE_ATTEMPTS = 20, DAY_SECONDS = 86400 };
@@ -109,15 +110,12 @@ static char *sign(const struct ph_acme_client *client, const char *url, const js
     } else {
         json_object_set_new(header, "jwk", public_jwk(key));
     }
-    json_t *signature = json_pack("{s:o}", "protected", header);
-    json_t *jws =
+    json_auto_t *signature = json_pack("{s:o}", "protected", header);
+    json_auto_t *jws =
         json_pack("{s:o}", "payload", payload == NULL ? json_string("") : jose_b64_enc_dump(payload));
-    char *text = signature != NULL && jws != NULL && jose_jws_sig(NULL, jws, signature, key)
-                     ? json_dumps(jws, JSON_COMPACT)
-                     : NULL;
-    json_decref(jws);
-    json_decref(signature);
-    return text;
+    return signature != NULL && jws != NULL && jose_jws_sig(NULL, jws, signature, key)
+               ? json_dumps(jws, JSON_COMPACT)
+               : NULL;
 }
 
 static int post_once(struct ph_acme_client *client, const char *url, const json_t *payload,
@@ -173,13 +171,9 @@ static int register_with_binding(struct ph_acme_client *client, const char *url,
     if (result != PH_EDENIED) {
         return result;
     }
-    json_t *jwk = public_jwk(client->key);
+    json_auto_t *jwk = public_jwk(client->key);
     json_t *binding = NULL;
-    result = ph_acme_binding(&client->acme->options, url, jwk, &binding, err);
-    json_decref(jwk);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_acme_binding(&client->acme->options, url, jwk, &binding, err));
     json_object_set_new(account, "externalAccountBinding", binding);
     result = ph_acme_client_post(client, url, json_incref(account), err);
     return result != PH_EDENIED
@@ -207,24 +201,19 @@ static int register_without_binding(struct ph_acme_client *client, const char *u
 static int find_account(struct ph_acme_client *client, struct ph_error *err)
 {
     const char *address = client->acme->options.contact;
-    json_t *contact = json_array();
+    json_auto_t *contact = json_array();
     if (address[0] != '\0') {
         json_array_append_new(contact, json_sprintf("mailto:%s", address));
     }
     const char *url = ph_acme_text(client->directory, "newAccount");
-    json_t *account = json_pack("{s:b, s:O}", "termsOfServiceAgreed", 1, "contact", contact);
-    int result = client->acme->options.eab_key_id[0] != '\0'
-                     ? register_with_binding(client, url, account, err)
-                     : register_without_binding(client, url, account, err);
-    json_decref(account);
-    if (result == PH_OK && client->location == NULL) {
-        result = ph_fail(err, PH_EDENIED, "the CA did not return the account's URL");
+    json_auto_t *account = json_pack("{s:b, s:O}", "termsOfServiceAgreed", 1, "contact", contact);
+    PH_TRY(client->acme->options.eab_key_id[0] != '\0' ? register_with_binding(client, url, account, err)
+                                                       : register_without_binding(client, url, account, err));
+    if (client->location == NULL) {
+        return ph_fail(err, PH_EDENIED, "the CA did not return the account's URL");
     }
-    if (result == PH_OK) {
-        client->account_url = ph_strdup(client->location);
-    }
-    if (result == PH_OK && address[0] != '\0' &&
-        !json_equal(contact, json_object_get(client->json, "contact"))) {
+    client->account_url = ph_strdup(client->location);
+    if (address[0] != '\0' && !json_equal(contact, json_object_get(client->json, "contact"))) {
         /* A contact that the CA rejects must not prevent a renewal. */
         struct ph_error refusal = {0};
         if (ph_acme_client_post(client, client->account_url, json_pack("{s:O}", "contact", contact),
@@ -233,8 +222,7 @@ static int find_account(struct ph_acme_client *client, struct ph_error *err)
                          "cannot update acme.contact: %s", refusal.text);
         }
     }
-    json_decref(contact);
-    return result;
+    return PH_OK;
 }
 
 int ph_acme_client_discover(struct ph_acme_client *client, struct ph_error *err)

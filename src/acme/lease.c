@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/future.h"
+#include "base/local.h"
 
 enum { LEASE_MS = 15 * 60 * 1000, REPLICATION_MS = 500 };
 
@@ -32,20 +33,16 @@ int ph_acme_lease_take(struct ph_acme *acme, struct ph_acme_lease *lease, struct
         return PH_OK;
     }
     const bool is_new = lease->id[0] == '\0';
-    int result = is_new ? check_others(acme, lease, err) : PH_OK;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(is_new ? check_others(acme, lease, err) : PH_OK);
     if (is_new) {
         uint64_t id = 0;
         ph_rand_fill(&ph_rand_system, &id, sizeof id);
         snprintf(lease->id, sizeof lease->id, "%016" PRIx64, id);
     }
-    json_t *row = json_pack("{s:I}", "expires", (json_int_t)ph_acme_now_ms(acme) + LEASE_MS);
-    result = ph_acme_state_set(acme->options.db, PH_ACME_LEASE, lease->id, row, err);
-    json_decref(row);
-    if (result != PH_OK || !is_new) {
-        return result;
+    json_auto_t *row = json_pack("{s:I}", "expires", (json_int_t)ph_acme_now_ms(acme) + LEASE_MS);
+    PH_TRY(ph_acme_state_set(acme->options.db, PH_ACME_LEASE, lease->id, row, err));
+    if (!is_new) {
+        return PH_OK;
     }
     (void)ph_periodic_pause(acme->job, ph_after_ms(REPLICATION_MS));
     return check_others(acme, lease, err);

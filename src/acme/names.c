@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The host names that need certificates: the server's own, and those at which clients and senders look for a domain's documents. */
 #include "acme/acme-private.h"
+#include "base/local.h"
 #include "mailauth/record.h"
 
 struct collector {
@@ -37,8 +38,7 @@ static int add_domain(struct ph_bytes domain, void *ctx)
     static const char *const prefixes[] = {"autoconfig.", "autodiscover.", "mta-sts."};
     const struct collector *collector = ctx;
     const struct ph_acme_options *options = collector->options;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *ascii = "";
     const bool is_public =
         ph_dkim_ascii_domain(domain, &arena, &ascii, NULL) == PH_OK && strchr(ascii, '.') != NULL;
@@ -49,7 +49,6 @@ static int add_domain(struct ph_bytes domain, void *ctx)
     for (size_t i = 0; is_wanted && i < sizeof prefixes / sizeof prefixes[0]; i++) {
         add_name(collector->names, prefixes[i], ascii, false);
     }
-    ph_arena_fini(&arena);
     return PH_OK;
 }
 

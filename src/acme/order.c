@@ -4,6 +4,7 @@
 
 #include "acme/acme-private.h"
 #include "acme/x509.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum {
@@ -52,19 +53,18 @@ static const json_t *find_challenge(const json_t *authorization, const char *typ
 static int publish(struct ph_acme_client *client, const char *host, const char *token, struct ph_error *err)
 {
     struct ph_db *db = client->acme->options.db;
-    json_t *thumbprint = jose_jwk_thp(NULL, client->key, "S256");
-    json_t *row = thumbprint == NULL ? NULL
-                                     : json_pack("{s:s, s:s++}", "token", token, "authorization", token, ".",
-                                                 json_string_value(thumbprint));
-    const int result = row == NULL || token[0] == '\0'
-                           ? ph_fail(err, PH_EDENIED, "the challenge has no valid token")
-                           : ph_acme_state_set(db, PH_ACME_CHALLENGE, host, row, err);
-    json_decref(row);
-    json_decref(thumbprint);
-    if (result == PH_OK && !ph_db_traits(db)->is_local) {
+    json_auto_t *thumbprint = jose_jwk_thp(NULL, client->key, "S256");
+    json_auto_t *row = thumbprint == NULL ? NULL
+                                          : json_pack("{s:s, s:s++}", "token", token, "authorization", token,
+                                                      ".", json_string_value(thumbprint));
+    if (row == NULL || token[0] == '\0') {
+        return ph_fail(err, PH_EDENIED, "the challenge has no valid token");
+    }
+    PH_TRY(ph_acme_state_set(db, PH_ACME_CHALLENGE, host, row, err));
+    if (!ph_db_traits(db)->is_local) {
         (void)ph_periodic_pause(client->acme->job, ph_after_ms(REPLICATION_MS));
     }
-    return result;
+    return PH_OK;
 }
 
 static int validate(struct ph_acme_client *client, const char *host, const char *url, const json_t *challenge,
@@ -90,41 +90,35 @@ static int validate(struct ph_acme_client *client, const char *host, const char 
 static int authorize(struct ph_acme_client *client, const char *host, const char *url, const char *type,
                      struct ph_error *err)
 {
-    int result = ph_acme_client_post(client, url == NULL ? "" : url, NULL, err);
-    if (result != PH_OK || ph_acme_text_is(client->json, "status", "valid")) {
-        return result;
+    PH_TRY(ph_acme_client_post(client, url == NULL ? "" : url, NULL, err));
+    if (ph_acme_text_is(client->json, "status", "valid")) {
+        return PH_OK;
     }
-    json_t *authorization = json_incref(client->json);
+    json_auto_t *authorization = json_incref(client->json);
     const json_t *challenge = find_challenge(authorization, type);
-    result = challenge == NULL ? ph_fail(err, PH_EDENIED, "the CA does not offer this challenge")
-                               : validate(client, host, url, challenge, err);
-    json_decref(authorization);
-    return result;
+    if (challenge == NULL) {
+        return ph_fail(err, PH_EDENIED, "the CA does not offer this challenge");
+    }
+    return validate(client, host, url, challenge, err);
 }
 
 static int finalize(struct ph_acme_client *client, const char *order_url, const json_t *order,
                     const struct ph_buf *request, struct ph_error *err)
 {
-    int result = poll_status(client, order_url, "pending", err);
-    if (result == PH_OK && ph_acme_text_is(client->json, "status", "ready")) {
-        result =
-            ph_acme_client_post(client, ph_acme_text(order, "finalize"),
-                                json_pack("{s:o}", "csr", jose_b64_enc(request->ptr, request->len)), err);
+    PH_TRY(poll_status(client, order_url, "pending", err));
+    if (ph_acme_text_is(client->json, "status", "ready")) {
+        PH_TRY(ph_acme_client_post(client, ph_acme_text(order, "finalize"),
+                                   json_pack("{s:o}", "csr", jose_b64_enc(request->ptr, request->len)), err));
     }
-    if (result == PH_OK && !ph_acme_text_is(client->json, "status", "valid")) {
-        result = poll_status(client, order_url, "ready processing", err);
-    }
-    if (result != PH_OK) {
-        return result;
+    if (!ph_acme_text_is(client->json, "status", "valid")) {
+        PH_TRY(poll_status(client, order_url, "ready processing", err));
     }
     if (!ph_acme_text_is(client->json, "status", "valid")) {
         return ph_fail(err, PH_EDENIED, "the CA rejected the order: %.200s",
                        ph_acme_text(json_object_get(client->json, "error"), "detail"));
     }
-    char *url = ph_strdup(ph_acme_text(client->json, "certificate"));
-    result = ph_acme_client_post(client, url, NULL, err);
-    free(url);
-    return result;
+    PH_LOCAL_HEAP char *url = ph_strdup(ph_acme_text(client->json, "certificate"));
+    return ph_acme_client_post(client, url, NULL, err);
 }
 
 /* REPLACES is the id of the previous certificate (RFC 9773 section 5), or NULL. */
@@ -151,33 +145,26 @@ static int order_with(struct ph_acme_client *client, const char *host, const cha
     if (result != PH_OK && replaces != NULL && may_have_refused_replaces(client)) {
         result = create_order(client, host, NULL, err);
     }
-    if (result != PH_OK) {
-        return result;
-    }
-    json_t *order = json_incref(client->json);
-    char *order_url = ph_strdup(client->location == NULL ? "" : client->location);
+    PH_TRY(result);
+    json_auto_t *order = json_incref(client->json);
+    PH_LOCAL_HEAP char *order_url = ph_strdup(client->location == NULL ? "" : client->location);
     /* One identifier has at most one authorization. */
     const json_t *authorization = json_array_get(json_object_get(order, "authorizations"), 0);
     if (authorization != NULL) {
-        result = authorize(client, host, json_string_value(authorization), type, err);
+        PH_TRY(authorize(client, host, json_string_value(authorization), type, err));
     }
-    if (result == PH_OK) {
-        result = finalize(client, order_url, order, request, err);
-    }
-    free(order_url);
-    json_decref(order);
-    return result;
+    return finalize(client, order_url, order, request, err);
 }
 
 int ph_acme_order(struct ph_acme_client *client, const char *host, const char *key, const char *old_chain,
                   char **out_chain, struct ph_error *err)
 {
     const struct ph_acme_options *options = &client->acme->options;
-    struct ph_buf request = PH_BUF(REQUEST_MAX_BYTES);
+    PH_LOCAL_BUF(request, REQUEST_MAX_BYTES);
     int result = ph_x509_request(key, host, &request)
                      ? ph_acme_client_open(client, err)
                      : ph_fail(err, PH_EINVALID, "cannot create a certificate request with the stored key");
-    char *replaces = ph_acme_renewal_id(client, old_chain);
+    PH_LOCAL_HEAP char *replaces = ph_acme_renewal_id(client, old_chain);
     for (size_t i = 0; i < options->challenge_count && (result == PH_OK || result == PH_EDENIED); i++) {
         struct ph_error cause = {0};
         result = order_with(client, host, replaces, options->challenges[i], &request, &cause);
@@ -189,7 +176,5 @@ int ph_acme_order(struct ph_acme_client *client, const char *host, const char *k
         (void)ph_fail(err, result, "%s%s%s: %s", i == 0 ? "" : err->text, i == 0 ? "" : "; ",
                       options->challenges[i], cause.text);
     }
-    free(replaces);
-    ph_buf_fini(&request);
     return result;
 }

@@ -9,6 +9,7 @@
 #include "acme/schedule.h"
 #include "acme/x509.h"
 #include "base/future.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/rfc3339.h"
 
@@ -121,7 +122,7 @@ static bool needs_lookup(const struct ph_acme *acme, const struct snapshot *snap
 
 static json_t *look_up_due(struct ph_acme *acme, const struct snapshot *snapshot)
 {
-    json_t *hosts = json_array();
+    json_auto_t *hosts = json_array();
     for (void *at = json_object_iter(snapshot->names); at != NULL;
          at = json_object_iter_next(snapshot->names, at)) {
         const char *name = json_object_iter_key(at);
@@ -129,9 +130,7 @@ static json_t *look_up_due(struct ph_acme *acme, const struct snapshot *snapshot
             json_array_append_new(hosts, json_string(name));
         }
     }
-    json_t *lookups = ph_acme_look_up(acme, hosts);
-    json_decref(hosts);
-    return lookups;
+    return ph_acme_look_up(acme, hosts);
 }
 
 /* After a failed order the back-off sets the time of renewal, so the CA is not asked for one. */
@@ -174,11 +173,8 @@ static int record_chain(const struct ph_acme *acme, const char *name, json_t *ro
                         struct ph_error *err)
 {
     struct ph_acme_period validity = {0};
-    const int result =
-        ph_x509_check_chain(chain, ph_acme_text(row, "key"), name, &validity.start_ms, &validity.end_ms, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_x509_check_chain(chain, ph_acme_text(row, "key"), name, &validity.start_ms, &validity.end_ms,
+                               err));
     if (json_object_set_new(row, "chain", json_string(chain)) != 0) {
         return ph_fail(err, PH_EINVALID, "the CA sent a certificate chain that is not text");
     }
@@ -265,8 +261,8 @@ static int mark_unresolved(struct ph_acme_client *client, const struct snapshot 
         row, "error",
         json_string("not ordered until the name resolves; add its DNS record, or check dns.resolvers"));
     json_object_del(row, "next_order");
-    const int result = ph_acme_state_set(client->acme->options.db, PH_ACME_CERTIFICATE, name, row, err);
-    return result == PH_OK ? remove_request(client->acme, snapshot, name, err) : result;
+    PH_TRY(ph_acme_state_set(client->acme->options.db, PH_ACME_CERTIFICATE, name, row, err));
+    return remove_request(client->acme, snapshot, name, err);
 }
 
 static int renew(struct ph_acme_client *client, const struct snapshot *snapshot, const char *name,
@@ -325,18 +321,17 @@ static int poll_ca(struct ph_acme_client *client, const struct snapshot *snapsho
     const int64_t old_renewal_ms = ph_acme_number(row, "next_order");
     *out_is_ca_down = ph_acme_renewal_poll(client, name, row) == PH_EUNAVAILABLE;
     /* Do not restore a certificate that an administrator has removed in the meantime. */
-    json_t *stored = NULL;
-    int result = ph_acme_state_get(db, PH_ACME_CERTIFICATE, name, &stored, err);
-    if (result == PH_OK && ph_acme_text_is(stored, "chain", ph_acme_text(row, "chain"))) {
-        result = ph_acme_state_set(db, PH_ACME_CERTIFICATE, name, row, err);
-        if (result == PH_OK && ph_acme_number(row, "next_order") != old_renewal_ms) {
+    json_auto_t *stored = NULL;
+    PH_TRY(ph_acme_state_get(db, PH_ACME_CERTIFICATE, name, &stored, err));
+    if (ph_acme_text_is(stored, "chain", ph_acme_text(row, "chain"))) {
+        PH_TRY(ph_acme_state_set(db, PH_ACME_CERTIFICATE, name, row, err));
+        if (ph_acme_number(row, "next_order") != old_renewal_ms) {
             struct ph_log_line line;
             ph_log_begin(&line, client->acme->options.log, PH_LOG_INFO, "certificate-rescheduled");
             log_row(&line, name, row);
         }
     }
-    json_decref(stored);
-    return result;
+    return PH_OK;
 }
 
 /* The limits spread the work for many domains over several checks. */
@@ -356,21 +351,19 @@ static int run_task(struct ph_acme_client *client, struct ph_acme_lease *lease,
                     const struct snapshot *snapshot, enum task task, struct ph_error *err)
 {
     struct ph_acme *acme = client->acme;
-    int result = PH_OK;
     bool is_ca_down = false;
     unsigned count = 0;
     for (void *at = json_object_iter(snapshot->names);
-         result == PH_OK && at != NULL && !is_ca_down && count < tasks[task].per_check &&
-         !ph_periodic_is_stopping(acme->job);
+         at != NULL && !is_ca_down && count < tasks[task].per_check && !ph_periodic_is_stopping(acme->job);
          at = json_object_iter_next(snapshot->names, at)) {
         const char *name = json_object_iter_key(at);
         if (task_of(acme, snapshot, name) == task) {
             count++;
-            result = ph_acme_lease_take(acme, lease, err);
-            result = result == PH_OK ? tasks[task].run(client, snapshot, name, &is_ca_down, err) : result;
+            PH_TRY(ph_acme_lease_take(acme, lease, err));
+            PH_TRY(tasks[task].run(client, snapshot, name, &is_ca_down, err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int run_tasks(struct ph_acme *acme, struct snapshot *snapshot, struct ph_error *err)

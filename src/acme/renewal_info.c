@@ -8,6 +8,7 @@
 #include "acme/acme-private.h"
 #include "acme/schedule.h"
 #include "acme/x509.h"
+#include "base/local.h"
 
 enum { POLL_SECONDS = 12 * 3600, ERROR_SECONDS = 6 * 3600, EXPLANATION_MAX_BYTES = 512 };
 
@@ -21,11 +22,10 @@ static int request_window(struct ph_acme_client *client, const char *id, struct 
 {
     const char *base = ph_acme_text(client->directory, "renewalInfo");
     const char *slash = strrchr(base, '/');
-    json_t *url = json_pack("s++", base, slash != NULL && slash[1] == '\0' ? "" : "/", id);
-    const int result = ph_acme_client_get(client, url == NULL ? "" : json_string_value(url), err);
-    json_decref(url);
-    return result != PH_OK || ph_acme_window_read(client->json, out_window)
-               ? result
+    json_auto_t *url = json_pack("s++", base, slash != NULL && slash[1] == '\0' ? "" : "/", id);
+    PH_TRY(ph_acme_client_get(client, url == NULL ? "" : json_string_value(url), err));
+    return ph_acme_window_read(client->json, out_window)
+               ? PH_OK
                : ph_fail(err, PH_EINVALID, "the CA sent no valid suggestedWindow");
 }
 
@@ -34,17 +34,13 @@ static int follow_window(struct ph_acme_client *client, const char *host, const 
 {
     json_t *info = json_object_get(row, "renewal_info");
     struct ph_acme_period window = {0};
-    int result = request_window(client, id, &window, err);
-    if (result != PH_OK ||
-        (window.start_ms == ph_acme_number(info, "start") && window.end_ms == ph_acme_number(info, "end"))) {
-        return result;
+    PH_TRY(request_window(client, id, &window, err));
+    if (window.start_ms == ph_acme_number(info, "start") && window.end_ms == ph_acme_number(info, "end")) {
+        return PH_OK;
     }
     struct ph_acme_period validity = {0};
-    result = ph_x509_check_chain(ph_acme_text(row, "chain"), ph_acme_text(row, "key"), host,
-                                 &validity.start_ms, &validity.end_ms, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_x509_check_chain(ph_acme_text(row, "chain"), ph_acme_text(row, "key"), host, &validity.start_ms,
+                               &validity.end_ms, err));
     uint64_t random = 0;
     ph_rand_fill(&ph_rand_system, &random, sizeof random);
     ph_acme_set_renewal(client->acme, row, ph_acme_window_pick(window, validity, random));

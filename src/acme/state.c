@@ -15,10 +15,9 @@ static void add_row(const char *name, struct ph_bytes data, void *ctx)
 int ph_acme_state_get(struct ph_db *db, const char *kind, const char *name, json_t **out_value,
                       struct ph_error *err)
 {
-    json_t *all = json_object();
+    json_auto_t *all = json_object();
     const int result = ph_store_acme_state_read(db, kind, name, add_row, all, err);
     *out_value = result == PH_OK ? json_incref(json_object_get(all, name)) : NULL;
-    json_decref(all);
     return result;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The app passwords of a user. */
 #include "api/api-private.h"
+#include "base/local.h"
 
 static json_t *shape_item(struct ph_api_call *call, const json_t *item)
 {
@@ -49,9 +50,7 @@ int ph_api_app_password_create(struct ph_api_call *call)
     }
     json_t *created = NULL;
     json_object_set(call->arguments, "name", name);
-    int result = protocols == NULL ? PH_OK : put_protocols(call, protocols);
-    if (result == PH_OK) {
-        result = ph_api_run(call, "app-password create", NULL, NULL, &created);
-    }
-    return result == PH_OK ? ph_api_json(call, PH_HTTP_CREATED, created) : result;
+    PH_TRY(protocols == NULL ? PH_OK : put_protocols(call, protocols));
+    PH_TRY(ph_api_run(call, "app-password create", NULL, NULL, &created));
+    return ph_api_json(call, PH_HTTP_CREATED, created);
 }

@@ -17,8 +17,8 @@ void ph_api_audit_request(const struct ph_api_call *call, int result)
     if (call->actor == NULL) {
         return;
     }
-    json_t *operation = json_sprintf("%s %s", call->route->method, call->route->path);
-    json_t *arguments = json_object();
+    json_auto_t *operation = json_sprintf("%s %s", call->route->method, call->route->path);
+    json_auto_t *arguments = json_object();
     for (size_t i = 0; i < call->path.count; i++) {
         const struct ph_bytes name = call->path.values[i].name;
         const struct ph_bytes value = call->path.values[i].value;
@@ -30,6 +30,4 @@ void ph_api_audit_request(const struct ph_api_call *call, int result)
         .operation = json_string_value(operation), .arguments = arguments, .by = &by, .actor = call->actor};
     const bool is_read = strcmp(call->route->method, "GET") == 0;
     ph_audit_record(call->api->admin, &request, is_read ? PH_AUDIT_READ : PH_AUDIT_CHANGE, result);
-    json_decref(arguments);
-    json_decref(operation);
 }

@@ -27,7 +27,7 @@ static int take_mailbox(struct ph_api_call *call, const json_t *item, void *ctx)
 /* A mailbox that was deleted or renamed since it was listed gets null counts. */
 static int add_counts(struct ph_api_call *call, json_t *mailbox)
 {
-    json_t *status = NULL;
+    json_auto_t *status = NULL;
     json_object_set(call->arguments, "mailbox", json_object_get(mailbox, "mailboxName"));
     int result = ph_api_run(call, "mailbox status", NULL, NULL, &status);
     if (result == PH_ENOTFOUND) {
@@ -38,7 +38,6 @@ static int add_counts(struct ph_api_call *call, json_t *mailbox)
                                               json_object_get(status, "messages"), "unseenMessageCount",
                                               json_object_get(status, "unseen"), "size",
                                               json_object_get(status, "octets")));
-    json_decref(status);
     return result;
 }
 

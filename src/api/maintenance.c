@@ -6,9 +6,8 @@
 static bool accepts(const struct ph_api_call *call, const char *task, const char *argument)
 {
     struct ph_error ignored = {0};
-    json_t *arguments = argument == NULL ? json_object() : json_pack("{s:b}", argument, 1);
+    json_auto_t *arguments = argument == NULL ? json_object() : json_pack("{s:b}", argument, 1);
     const int result = ph_admin_rehearse(call->api->admin, task, arguments, &ignored);
-    json_decref(arguments);
     return result == PH_OK;
 }
 

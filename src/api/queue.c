@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The outbound queue under James's /mailQueues routes. There is one queue, named as in James: "outgoing". */
 #include "api/api-private.h"
+#include "base/local.h"
 
 #define QUEUE_NAME "outgoing"
 
@@ -66,18 +67,15 @@ int ph_api_queues(struct ph_api_call *call)
 
 int ph_api_queue_get(struct ph_api_call *call)
 {
-    json_t *total = NULL;
-    int result = take_queue(call);
+    json_auto_t *total = NULL;
+    const int result = take_queue(call);
     json_object_set_new(call->arguments, "count", json_true());
-    result = result == PH_OK ? ph_api_run(call, "queue list", NULL, NULL, &total) : result;
-    if (result == PH_OK) {
-        result = ph_api_json(call, PH_HTTP_OK,
-                             json_pack("{s:s, s:O, s:O}", "name", QUEUE_NAME, "size",
-                                       json_object_get(total, "messages"), "bytes",
-                                       json_object_get(total, "bytes")));
-    }
-    json_decref(total);
-    return result;
+    PH_TRY(result);
+    PH_TRY(ph_api_run(call, "queue list", NULL, NULL, &total));
+    return ph_api_json(call, PH_HTTP_OK,
+                       json_pack("{s:s, s:O, s:O}", "name", QUEUE_NAME, "size",
+                                 json_object_get(total, "messages"), "bytes",
+                                 json_object_get(total, "bytes")));
 }
 
 int ph_api_queue_mails(struct ph_api_call *call)
@@ -94,12 +92,10 @@ int ph_api_queue_mails(struct ph_api_call *call)
 
 int ph_api_queue_mail_get(struct ph_api_call *call)
 {
-    json_t *item = NULL;
-    int result = take_queue(call);
-    result = result == PH_OK ? ph_api_run(call, "queue show", NULL, NULL, &item) : result;
-    result = result == PH_OK ? ph_api_json(call, PH_HTTP_OK, mail_of(call, item)) : result;
-    json_decref(item);
-    return result;
+    json_auto_t *item = NULL;
+    PH_TRY(take_queue(call));
+    PH_TRY(ph_api_run(call, "queue show", NULL, NULL, &item));
+    return ph_api_json(call, PH_HTTP_OK, mail_of(call, item));
 }
 
 /* ---- Changing ---- */
@@ -121,8 +117,8 @@ int ph_api_queue_mails_delete(struct ph_api_call *call)
 int ph_api_queue_mails_act(struct ph_api_call *call)
 {
     const char *operation = NULL;
-    int result = find_action(call, &operation);
-    return result == PH_OK ? submit_for_selection(call, operation) : result;
+    PH_TRY(find_action(call, &operation));
+    return submit_for_selection(call, operation);
 }
 
 int ph_api_queue_flush(struct ph_api_call *call)
@@ -139,9 +135,9 @@ int ph_api_queue_flush(struct ph_api_call *call)
 
 static int run_for_one(struct ph_api_call *call, const char *operation)
 {
-    int result = take_queue(call);
-    result = result == PH_OK ? ph_api_run(call, operation, NULL, NULL, NULL) : result;
-    return result == PH_OK ? ph_api_no_content(call) : result;
+    PH_TRY(take_queue(call));
+    PH_TRY(ph_api_run(call, operation, NULL, NULL, NULL));
+    return ph_api_no_content(call);
 }
 
 int ph_api_queue_mail_delete(struct ph_api_call *call)
@@ -152,6 +148,6 @@ int ph_api_queue_mail_delete(struct ph_api_call *call)
 int ph_api_queue_mail_act(struct ph_api_call *call)
 {
     const char *operation = NULL;
-    int result = find_action(call, &operation);
-    return result == PH_OK ? run_for_one(call, operation) : result;
+    PH_TRY(find_action(call, &operation));
+    return run_for_one(call, operation);
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/local.h"
 #include "mime/fold.h"
 
 bool ph_api_matches(const struct ph_api_call *call, struct ph_bytes text)
@@ -12,15 +13,12 @@ bool ph_api_matches(const struct ph_api_call *call, struct ph_bytes text)
         return true;
     }
     /* The limits of a request line and of stored names bound both. */
-    struct ph_buf needle = PH_BUF(SIZE_MAX);
-    struct ph_buf folded = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(needle, SIZE_MAX);
+    PH_LOCAL_BUF(folded, SIZE_MAX);
     ph_fold(ph_bytes_str(search), &needle);
     ph_fold(text, &folded);
-    const bool matches = needle.len == 0 || (folded.len >= needle.len &&
-                                             memmem(folded.ptr, folded.len, needle.ptr, needle.len) != NULL);
-    ph_buf_fini(&needle);
-    ph_buf_fini(&folded);
-    return matches;
+    return needle.len == 0 ||
+           (folded.len >= needle.len && memmem(folded.ptr, folded.len, needle.ptr, needle.len) != NULL);
 }
 
 bool ph_api_member_matches(const struct ph_api_call *call, const json_t *item, const char *key)

@@ -12,6 +12,7 @@
 #include "api/sign_in.h"
 #include "auth/credential/totp.h"
 #include "auth/grant.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 static void put_escaped(struct ph_buf *out, struct ph_bytes text)
@@ -81,14 +82,13 @@ static void audit(const struct ph_page_call *call, const char *operation, int re
     const bool is_console = call->page == PH_WEB_CONSOLE;
     const char *user = ph_arena_strdup(call->arena, call->session->user);
     const struct ph_by by = {.protocol = is_console ? "api" : PH_WEB_PROTOCOL, .peer = &call->request->peer};
-    json_t *arguments = json_pack("{s:s}", "user", user);
+    json_auto_t *arguments = json_pack("{s:s}", "user", user);
     const struct ph_admin_request request = {
         .operation = operation,
         .arguments = arguments,
         .by = &by,
         .actor = ph_arena_printf(call->arena, "%s:%s", is_console ? "admin" : "user", user)};
     ph_audit_record(call->admin, &request, PH_AUDIT_CHANGE, result);
-    json_decref(arguments);
 }
 
 typedef int change_step(const struct ph_page_call *call, struct ph_recovery_codes *out_codes);
@@ -117,20 +117,19 @@ static int change(const struct ph_page_call *call, const char *operation, change
 /* Every change of the factor ends the user's sessions, so the answer has the token of a new one. */
 static int restart_session(const struct ph_page_call *call, struct ph_bytes via)
 {
-    const int result = ph_second_factor_end_sessions(call->admin->auth, call->session->user, call->err);
-    return result == PH_OK ? ph_page_begin_session(call, call->session->user, via) : result;
+    PH_TRY(ph_second_factor_end_sessions(call->admin->auth, call->session->user, call->err));
+    return ph_page_begin_session(call, call->session->user, via);
 }
 
 static int turn_on(const struct ph_page_call *call, struct ph_recovery_codes *out_codes)
 {
     struct ph_bytes secret = {0};
     struct ph_bytes code = {0};
-    int result = ph_page_text(call, "secret", &secret);
-    result = result == PH_OK ? ph_page_text(call, "code", &code) : result;
-    result = result == PH_OK ? ph_second_factor_enrol(call->admin->accounts, call->session->user, secret,
-                                                      code, out_codes, call->err)
-                             : result;
-    return result == PH_OK ? restart_session(call, PH_BYTES(PH_WEB_VIA_CODE)) : result;
+    PH_TRY(ph_page_text(call, "secret", &secret));
+    PH_TRY(ph_page_text(call, "code", &code));
+    PH_TRY(ph_second_factor_enrol(call->admin->accounts, call->session->user, secret, code, out_codes,
+                                  call->err));
+    return restart_session(call, PH_BYTES(PH_WEB_VIA_CODE));
 }
 
 static int check_is_on(const struct ph_page_call *call)
@@ -143,19 +142,16 @@ static int check_is_on(const struct ph_page_call *call)
 static int turn_off(const struct ph_page_call *call, struct ph_recovery_codes *out_codes)
 {
     (void)out_codes;
-    int result = check_is_on(call);
-    result = result == PH_OK ? ph_second_factor_set(call->admin->accounts, call->session->user,
-                                                    PH_SECOND_FACTOR_NONE, call->err)
-                             : result;
-    return result == PH_OK ? restart_session(call, PH_BYTES("")) : result;
+    PH_TRY(check_is_on(call));
+    PH_TRY(
+        ph_second_factor_set(call->admin->accounts, call->session->user, PH_SECOND_FACTOR_NONE, call->err));
+    return restart_session(call, PH_BYTES(""));
 }
 
 static int renew_codes(const struct ph_page_call *call, struct ph_recovery_codes *out_codes)
 {
-    const int result = check_is_on(call);
-    return result == PH_OK
-               ? ph_recovery_codes_renew(call->admin->accounts, call->session->user, out_codes, call->err)
-               : result;
+    PH_TRY(check_is_on(call));
+    return ph_recovery_codes_renew(call->admin->accounts, call->session->user, out_codes, call->err);
 }
 
 int ph_page_second_factor_on(const struct ph_page_call *call)

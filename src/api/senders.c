@@ -2,6 +2,7 @@
 /* The addresses that a user may send from. Catch-alls, subaddresses and alias domains are allowed too, but not listed. */
 #include "account/user_name.h"
 #include "api/api-private.h"
+#include "base/local.h"
 #include "delivery/intake/sender.h"
 #include "delivery/policy/policy.h"
 
@@ -32,12 +33,10 @@ static int add_allowed(struct ph_api_call *call, struct ph_bytes user, const jso
             continue;
         }
         json_object_set_new(seen, alias, json_null());
-        struct ph_arena arena;
+        PH_LOCAL_ARENA(arena);
         struct ph_error err = {0};
-        ph_arena_init(&arena, 0);
         int result =
             ph_sender_check(call->api->admin->accounts, '\0', user, ph_bytes_str(alias), &arena, &err);
-        ph_arena_fini(&arena);
         if (result == PH_OK) {
             json_array_append(allowed, json_array_get(aliases, i));
         } else if (result != PH_EDENIED) {
@@ -82,31 +81,20 @@ static int add_granted(struct ph_api_call *call, const json_t *item, void *ctx)
 int ph_api_user_from_addresses(struct ph_api_call *call)
 {
     struct ph_bytes user = {0};
-    int result = ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena,
-                                   &user, call->err);
-    result = result == PH_OK ? ph_user_check(call->api->admin->accounts, user, call->err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena, &user,
+                             call->err));
+    PH_TRY(ph_user_check(call->api->admin->accounts, user, call->err));
     const char *name = ph_arena_strdup(&call->arena, user);
-    json_t *by_target = json_object();
-    json_t *seen = json_pack("{s:n}", name);
-    json_t *allowed = json_pack("[s]", name);
+    json_auto_t *by_target = json_object();
+    json_auto_t *seen = json_pack("{s:n}", name);
+    json_auto_t *allowed = json_pack("[s]", name);
     json_object_clear(call->arguments);
-    result = ph_api_run(call, "alias list", index_alias, by_target, NULL);
+    PH_TRY(ph_api_run(call, "alias list", index_alias, by_target, NULL));
     /* ALLOWED grows during the loop, which finds aliases of aliases. */
-    for (size_t i = 0; result == PH_OK && i < json_array_size(allowed); i++) {
+    for (size_t i = 0; i < json_array_size(allowed); i++) {
         const json_t *aliases = json_object_get(by_target, json_string_value(json_array_get(allowed, i)));
-        result = add_allowed(call, user, aliases, seen, allowed);
+        PH_TRY(add_allowed(call, user, aliases, seen, allowed));
     }
-    if (result == PH_OK) {
-        result = ph_api_run(call, "send-as list", add_granted, &(struct grants){user, allowed, ""}, NULL);
-    }
-    if (result == PH_OK) {
-        result = ph_api_json(call, PH_HTTP_OK, json_incref(allowed));
-    }
-    json_decref(allowed);
-    json_decref(seen);
-    json_decref(by_target);
-    return result;
+    PH_TRY(ph_api_run(call, "send-as list", add_granted, &(struct grants){user, allowed, ""}, NULL));
+    return ph_api_json(call, PH_HTTP_OK, json_incref(allowed));
 }

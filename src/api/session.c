@@ -3,6 +3,7 @@
 #include "api/api-private.h"
 #include "api/sso.h"
 #include "auth/roles.h"
+#include "base/local.h"
 
 struct ph_page_call ph_api_page_call(struct ph_api_call *call, json_t *answer)
 {
@@ -67,10 +68,7 @@ static int respond(struct ph_api_call *call, int result, json_t *answer, unsigne
 int ph_api_session(struct ph_api_call *call)
 {
     json_t *answer = NULL;
-    const int result = ph_api_run(call, "session show", NULL, NULL, &answer);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_api_run(call, "session show", NULL, NULL, &answer));
     json_object_update_new(answer, json_pack("{s:s?, s:b}", "role", call->role, "secondFactorRequired",
                                              lacks_second_factor(call)));
     return ph_api_json(call, PH_HTTP_OK, answer);
@@ -103,8 +101,8 @@ int ph_api_sso_finish(struct ph_api_call *call)
 int ph_api_sign_out(struct ph_api_call *call)
 {
     const struct ph_page_call page = ph_api_page_call(call, NULL);
-    const int result = ph_page_sign_out(&page);
-    return result == PH_OK ? ph_api_no_content(call) : result;
+    PH_TRY(ph_page_sign_out(&page));
+    return ph_api_no_content(call);
 }
 
 static int run(struct ph_api_call *call, ph_page_handler *handler)

@@ -7,6 +7,7 @@
 #include "auth/access.h"
 #include "auth/conn_login.h"
 #include "auth/credential/second_factor.h"
+#include "base/local.h"
 #include "base/wait.h"
 
 int ph_page_text(const struct ph_page_call *call, const char *name, struct ph_bytes *out_text)
@@ -46,23 +47,20 @@ static int store_session(const struct ph_page_call *call, struct ph_bytes via)
 {
     call->session->page = call->page;
     call->session->via = via;
-    const int result = ph_web_session_begin(call->admin->db, call->admin->clock, call->session,
-                                            call->session_seconds, call->arena, call->err);
-    if (result == PH_OK) {
-        json_object_set_new(call->answer, "token",
-                            json_stringn((const char *)call->session->token.ptr, call->session->token.len));
-    }
-    return result;
+    PH_TRY(ph_web_session_begin(call->admin->db, call->admin->clock, call->session, call->session_seconds,
+                                call->arena, call->err));
+    json_object_set_new(call->answer, "token",
+                        json_stringn((const char *)call->session->token.ptr, call->session->token.len));
+    return PH_OK;
 }
 
 int ph_page_begin_session(const struct ph_page_call *call, struct ph_bytes user, struct ph_bytes via)
 {
     call->session->user = user;
-    int result = check_writable(call);
-    result = result == PH_OK ? check_access(call, user) : result;
-    result = result == PH_OK ? ph_password_stamp_get(call->admin->db, user, &call->session->stamp, call->err)
-                             : result;
-    return result == PH_OK ? store_session(call, via) : result;
+    PH_TRY(check_writable(call));
+    PH_TRY(check_access(call, user));
+    PH_TRY(ph_password_stamp_get(call->admin->db, user, &call->session->stamp, call->err));
+    return store_session(call, via);
 }
 
 int ph_page_authenticate(const struct ph_page_call *call, struct ph_bytes token)
@@ -195,14 +193,11 @@ int ph_page_sign_in(const struct ph_page_call *call)
         .wrong = call->page == PH_WEB_CONSOLE
                      ? "the address or the password is wrong, or the user is not an administrator"
                      : "the address or the password is wrong"};
-    int result = ph_page_text(call, "user", &attempt.name);
-    result = result == PH_OK ? ph_page_text(call, "password", &attempt.password) : result;
-    result = result == PH_OK ? ph_page_text(call, "code", &code) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_page_text(call, "user", &attempt.name));
+    PH_TRY(ph_page_text(call, "password", &attempt.password));
+    PH_TRY(ph_page_text(call, "code", &code));
     const struct ph_password_stamp before = guess_stamp(call, attempt.name);
-    result = check(call, &attempt);
+    int result = check(call, &attempt);
     const struct ph_bytes via = attempt.has_used_code ? PH_BYTES(PH_WEB_VIA_CODE) : PH_BYTES("");
     session->user = attempt.user;
     result = result == PH_OK

@@ -4,6 +4,7 @@
 
 #include "auth/access.h"
 #include "auth/delegated.h"
+#include "base/local.h"
 #include "base/wait.h"
 
 static enum ph_oidc_page page_of(const struct ph_page_call *call)
@@ -45,11 +46,8 @@ int ph_page_sso(const struct ph_page_call *call)
 int ph_page_sso_start(const struct ph_page_call *call)
 {
     struct ph_oidc_start start = {0};
-    int result = check_enabled(call);
-    if (result != PH_OK) {
-        return result;
-    }
-    result =
+    PH_TRY(check_enabled(call));
+    const int result =
         ph_oidc_sign_in_begin(ph_auth_oidc(call->admin->auth), page_of(call), call->arena, &start, call->err);
     if (result == PH_OK) {
         json_object_update_new(call->answer, json_pack("{s:s, s:s}", "url", start.url, "flow", start.flow));

@@ -3,6 +3,7 @@
 
 #include "acme/acme.h"
 #include "autoconfig/documents.h"
+#include "base/local.h"
 #include "http/uri.h"
 
 enum {
@@ -95,27 +96,25 @@ static int get_thunderbird(struct call *call)
 {
     struct ph_bytes address = {0};
     struct ph_bytes domain = host_after(call, PH_BYTES("autoconfig."));
-    int result = read_parameter(call, "emailaddress", &address);
+    PH_TRY(read_parameter(call, "emailaddress", &address));
     /* Only the domain matters, and an unescaped + in the local part has become a space. */
     const uint8_t *at = address.len == 0 ? NULL : memrchr(address.ptr, '@', address.len);
     if (at != NULL) {
         domain = ph_bytes_from(address, (size_t)(at - address.ptr) + 1);
     }
-    if (result == PH_OK && domain.len > 0) {
-        result = check_domain(call, domain);
+    if (domain.len > 0) {
+        PH_TRY(check_domain(call, domain));
     }
-    if (result == PH_OK) {
-        ph_autoconfig_thunderbird(call->service->settings,
-                                  domain.len > 0 ? domain : PH_BYTES("%EMAILDOMAIN%"), &call->out);
-    }
-    return result;
+    ph_autoconfig_thunderbird(call->service->settings, domain.len > 0 ? domain : PH_BYTES("%EMAILDOMAIN%"),
+                              &call->out);
+    return PH_OK;
 }
 
 /* Autodiscover reports a bad request inside a response with status 200. */
 static int post_autodiscover(struct call *call)
 {
     const struct ph_bytes content = ph_spool_view(call->request->content);
-    struct ph_buf text = PH_BUF(ADDRESS_MAX_BYTES);
+    PH_LOCAL_BUF(text, ADDRESS_MAX_BYTES);
     struct ph_bytes address = {0};
     struct ph_bytes domain = {0};
     const int result = ph_autodiscover_address(content, &text)
@@ -130,7 +129,6 @@ static int post_autodiscover(struct call *call)
     } else {
         ph_autodiscover_response(call->service->settings, address, &call->out);
     }
-    ph_buf_fini(&text);
     return result == PH_EINVALID || result == PH_ENOTFOUND ? PH_OK : result;
 }
 
@@ -162,17 +160,13 @@ static int get_apple(struct call *call)
     struct ph_bytes address = {0};
     struct ph_bytes domain = {0};
     struct ph_bytes name = {0};
-    int result = read_parameter(call, "emailaddress", &address);
-    if (result == PH_OK) {
-        result = read_address(call, address, &address, &domain);
+    PH_TRY(read_parameter(call, "emailaddress", &address));
+    PH_TRY(read_address(call, address, &address, &domain));
+    PH_TRY(read_parameter(call, "name", &name));
+    if (!ph_autoconfig_apple(call->service->settings, address, name, &call->out)) {
+        return ph_fail(&call->err, PH_ENOTFOUND, "a profile needs IMAP or POP3, and submission, with TLS");
     }
-    if (result == PH_OK) {
-        result = read_parameter(call, "name", &name);
-    }
-    if (result == PH_OK && !ph_autoconfig_apple(call->service->settings, address, name, &call->out)) {
-        result = ph_fail(&call->err, PH_ENOTFOUND, "a profile needs IMAP or POP3, and submission, with TLS");
-    }
-    return result;
+    return PH_OK;
 }
 
 static int get_mta_sts(struct call *call)
@@ -262,12 +256,11 @@ bool ph_autoconfig_admit_plain(void *ctx, const struct ph_http_request *request,
     /* The host is never the request's, and only a plain path is repeated. */
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/.-_";
     const char *path = request->path;
-    struct ph_buf url = PH_BUF(DOCUMENT_MAX_BYTES);
+    PH_LOCAL_BUF(url, DOCUMENT_MAX_BYTES);
     put_https_origin(settings, &url);
     ph_buf_str(&url, path[0] == '/' && path[strspn(path, plain)] == '\0' ? path : "/");
     ph_http_response_add(response, "Location", ph_buf_cstr(&url));
     respond(response, 302, TEXT, PH_BYTES("use HTTPS"));
-    ph_buf_fini(&url);
     return false;
 }
 

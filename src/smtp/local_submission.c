@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/utf8.h"
 
 enum { PIECE_BYTES = 32768, FIELD_NAME_BYTES_MAX = 1024 };
@@ -29,7 +30,7 @@ void ph_local_submission_fini(struct ph_local_submission *submission)
 static int read_input(struct ph_local_submission *submission, int fd, bool stops_at_dot, struct ph_error *err)
 {
     struct ph_local_lines lines = {.stops_at_dot = stops_at_dot};
-    struct ph_buf text = PH_BUF(((size_t)2 * PIECE_BYTES) + 2);
+    PH_LOCAL_BUF(text, ((size_t)2 * PIECE_BYTES) + 2);
     uint8_t *piece = ph_arena_alloc(&submission->arena, PIECE_BYTES);
     uint64_t total = 0;
     int result = PH_OK;
@@ -45,11 +46,10 @@ static int read_input(struct ph_local_submission *submission, int fd, bool stops
             result = ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot read the message");
         }
         if (total > submission->input.size_max) {
-            result = ph_fail(err, PH_ELIMIT, "the message is too large");
+            return ph_fail(err, PH_ELIMIT, "the message is too large");
         }
         result = result == PH_OK ? ph_spool_write(&submission->input, ph_buf_view(&text), err) : result;
     }
-    ph_buf_fini(&text);
     return result;
 }
 
@@ -58,10 +58,7 @@ static int find_header(struct ph_local_submission *submission, struct ph_error *
     const uint64_t size = submission->input.size;
     const size_t len = size < PH_LOCAL_HEADER_BYTES_MAX ? (size_t)size : PH_LOCAL_HEADER_BYTES_MAX;
     uint8_t *start = ph_arena_alloc(&submission->arena, len + 1);
-    int result = len == 0 ? PH_OK : ph_spool_read(&submission->input, 0, start, len, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(len == 0 ? PH_OK : ph_spool_read(&submission->input, 0, start, len, err));
     submission->found = ph_local_header_find(ph_bytes_of(start, len));
     /* The margin covers a field whose name is cut off. */
     if (submission->found.body_at > PH_LOCAL_HEADER_BYTES_MAX - FIELD_NAME_BYTES_MAX) {
@@ -114,21 +111,18 @@ int ph_local_submission_copy_input(struct ph_local_submission *submission, uint6
                                    void *ctx, struct ph_error *err)
 {
     uint8_t *piece = ph_arena_alloc(&submission->arena, PIECE_BYTES);
-    int result = PH_OK;
-    for (; result == PH_OK && at < submission->input.size; at += PIECE_BYTES) {
+    for (; at < submission->input.size; at += PIECE_BYTES) {
         const uint64_t left = submission->input.size - at;
         const size_t len = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
-        result = ph_spool_read(&submission->input, at, piece, len, err);
-        result = result == PH_OK ? sink(ctx, ph_bytes_of(piece, len), err) : result;
+        PH_TRY(ph_spool_read(&submission->input, at, piece, len, err));
+        PH_TRY(sink(ctx, ph_bytes_of(piece, len), err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_local_submission_copy(struct ph_local_submission *submission, ph_local_sink *sink, void *ctx,
                              struct ph_error *err)
 {
-    const int result = sink(ctx, ph_buf_view(&submission->header), err);
-    return result == PH_OK
-               ? ph_local_submission_copy_input(submission, submission->found.body_at, sink, ctx, err)
-               : result;
+    PH_TRY(sink(ctx, ph_buf_view(&submission->header), err));
+    return ph_local_submission_copy_input(submission, submission->found.body_at, sink, ctx, err);
 }

@@ -7,6 +7,7 @@
 #include "account/mapping/james_mappings.h"
 #include "account/user_name.h"
 #include "api/account/call-private.h"
+#include "base/local.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/outgoing/sending.h"
 #include "delivery/policy/policy.h"
@@ -149,19 +150,17 @@ static int read_wanted(const struct forwards *saved, json_t *wanted)
 static int change(const struct forwards *saved, const char *operation, json_t *set, const json_t *except)
 {
     const int harmless = strcmp(operation, "alias add") == 0 ? PH_ECONFLICT : PH_ENOTFOUND;
-    int result = PH_OK;
-    for (void *at = json_object_iter(set); result == PH_OK && at != NULL;
-         at = json_object_iter_next(set, at)) {
+    for (void *at = json_object_iter(set); at != NULL; at = json_object_iter_next(set, at)) {
         const char *target = json_object_iter_key(at);
         if (json_object_get(except, target) == NULL) {
             json_t *arguments =
                 json_pack("{s:s, s:s, s:s}", "address", saved->own, "target", target, "type", "forward");
-            result = ph_account_run(
+            const int result = ph_account_run(
                 saved->call, &(struct ph_account_operation){.name = operation, .arguments = arguments});
-            result = result == harmless ? PH_OK : result;
+            PH_TRY(result == harmless ? PH_OK : result);
         }
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_account_forwarding_put(struct ph_account_call *call)

@@ -4,6 +4,7 @@
  * follow the size of the mailbox. The move is made with the user's own access, as a mail program's is, so it trains the spam filter.
  */
 #include "api/account/call-private.h"
+#include "base/local.h"
 #include "base/rfc3339.h"
 #include "delivery/filing/folders.h"
 #include "delivery/intake/from.h"
@@ -40,8 +41,8 @@ static int open_junk(struct ph_account_call *call, struct junk *junk)
                           .mailboxes = call->admin->mailboxes,
                           .by = {.protocol = PH_WEB_PROTOCOL, .peer = &call->request->peer},
                           .access = {.user = call->session.user, .by = &junk->by}};
-    const int result = ph_folders_find_use(&folders, PH_USE_JUNK, &name, call->err);
-    return result == PH_OK ? open_mailbox(junk, name, &junk->mailbox) : result;
+    PH_TRY(ph_folders_find_use(&folders, PH_USE_JUNK, &name, call->err));
+    return open_mailbox(junk, name, &junk->mailbox);
 }
 
 /* ---- Listing ---- */
@@ -56,15 +57,13 @@ static struct ph_bytes field_of(struct ph_bytes fields, const char *name)
 /* Returns the start of TEXT, without encoded words. */
 static json_t *shown(struct ph_bytes text)
 {
-    struct ph_buf buffer = PH_BUF((size_t)4 * FIELD_BYTES_MAX);
+    PH_LOCAL_BUF(buffer, (size_t)4 * FIELD_BYTES_MAX);
     ph_encoded_words_decode(text, &buffer);
     size_t len = buffer.len < SHOWN_BYTES_MAX ? buffer.len : SHOWN_BYTES_MAX;
     while (len > 0 && len < buffer.len && (buffer.ptr[len] & 0xC0) == 0x80) {
         len--; /* inside a character */
     }
-    json_t *value = ph_account_string(ph_bytes_first(ph_buf_view(&buffer), len));
-    ph_buf_fini(&buffer);
-    return value;
+    return ph_account_string(ph_bytes_first(ph_buf_view(&buffer), len));
 }
 
 static json_t *describe(const struct ph_message_row *row, struct ph_bytes fields, struct ph_arena *arena)

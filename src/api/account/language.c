@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The texts of the page. Its language is the user's own choice, else the browser's, else that of the domain or the site. */
 #include "api/account/call-private.h"
+#include "base/local.h"
 #include "delivery/language/choice.h"
 
 enum { PREFERENCES_MAX = 32 };
@@ -41,13 +42,10 @@ void ph_account_add_language(struct ph_account_call *call)
 int ph_account_language_put(struct ph_account_call *call)
 {
     struct ph_bytes tag = {0};
-    int result = ph_account_text(call, "language", &tag);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_account_text(call, "language", &tag));
     json_t *arguments =
         json_pack("{s:s, s:o*}", "key", "language", "value", tag.len > 0 ? ph_account_string(tag) : NULL);
-    result = ph_account_run(
+    const int result = ph_account_run(
         call, &(struct ph_account_operation){.name = tag.len > 0 ? "policy set" : "policy unset",
                                              .arguments = arguments,
                                              .user_key = "name"});

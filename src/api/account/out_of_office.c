@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The out-of-office reply. These are the settings of JMAP's VacationResponse and of `posthouse vacation`. */
 #include "api/account/call-private.h"
+#include "base/local.h"
 #include "base/rfc3339.h"
 #include "mailbox/user/vacation.h"
 
@@ -24,26 +25,24 @@ static json_t *date_or_null(int64_t unix_ms)
 int ph_account_out_of_office_get(struct ph_account_call *call)
 {
     struct ph_vacation vacation = {0};
-    const int result = read_vacation(call, &vacation);
-    if (result == PH_OK) {
-        json_object_update_new(
-            call->answer, json_pack("{s:b, s:o, s:o, s:o, s:o, s:b}", "enabled", vacation.is_enabled, "from",
-                                    date_or_null(vacation.from_ms), "until", date_or_null(vacation.to_ms),
-                                    "subject", ph_account_string(vacation.subject), "text",
-                                    ph_account_string(vacation.text), "has_html", vacation.html.len > 0));
-    }
-    return result;
+    PH_TRY(read_vacation(call, &vacation));
+    json_object_update_new(call->answer,
+                           json_pack("{s:b, s:o, s:o, s:o, s:o, s:b}", "enabled", vacation.is_enabled, "from",
+                                     date_or_null(vacation.from_ms), "until", date_or_null(vacation.to_ms),
+                                     "subject", ph_account_string(vacation.subject), "text",
+                                     ph_account_string(vacation.text), "has_html", vacation.html.len > 0));
+    return PH_OK;
 }
 
 /* Copies the string NAME from the body to ARGUMENTS, unless it is empty. */
 static int pass_text(struct ph_account_call *call, const char *name, json_t *arguments)
 {
     struct ph_bytes text;
-    const int result = ph_account_text(call, name, &text);
-    if (result == PH_OK && text.len > 0) {
+    PH_TRY(ph_account_text(call, name, &text));
+    if (text.len > 0) {
         json_object_set_new(arguments, name, ph_account_string(text));
     }
-    return result;
+    return PH_OK;
 }
 
 /* Returns 0 for a missing or malformed date; the operation reports the latter. */
@@ -73,14 +72,11 @@ static int fill_arguments(struct ph_account_call *call, json_t *arguments)
     static const char *const texts[] = {"from", "until", "subject", "text"};
     struct ph_vacation saved = {0};
     bool is_enabled = false;
-    int result = ph_account_flag(call, "enabled", &is_enabled);
-    for (size_t i = 0; result == PH_OK && i < sizeof texts / sizeof texts[0]; i++) {
-        result = pass_text(call, texts[i], arguments);
+    PH_TRY(ph_account_flag(call, "enabled", &is_enabled));
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        PH_TRY(pass_text(call, texts[i], arguments));
     }
-    result = result == PH_OK ? read_vacation(call, &saved) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(read_vacation(call, &saved));
     const int64_t until_ms = date_of(arguments, "until");
     if (is_enabled && until_ms != 0 && until_ms <= date_of(arguments, "from")) {
         return ph_fail(call->err, PH_EINVALID, "the last day is before the first day");

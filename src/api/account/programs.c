@@ -2,6 +2,7 @@
 /* The user's mail programs: the server settings, app passwords and recent logins. */
 #include "account/last_login.h"
 #include "api/account/call-private.h"
+#include "base/local.h"
 
 int ph_account_mail_program(struct ph_account_call *call)
 {
@@ -28,11 +29,8 @@ int ph_account_app_password_create(struct ph_account_call *call)
 {
     struct ph_bytes name = {0};
     struct ph_bytes protocols = {0};
-    int result = ph_account_text(call, "name", &name);
-    result = result == PH_OK ? ph_account_text(call, "protocols", &protocols) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_account_text(call, "name", &name));
+    PH_TRY(ph_account_text(call, "protocols", &protocols));
     json_t *arguments =
         json_pack("{s:o, s:o}", "name", ph_account_string(name), "protocols", ph_account_string(protocols));
     return ph_account_run(call, &(struct ph_account_operation){.name = "app-password create",
@@ -43,10 +41,7 @@ int ph_account_app_password_create(struct ph_account_call *call)
 int ph_account_app_password_revoke(struct ph_account_call *call)
 {
     struct ph_bytes name = {0};
-    const int result = ph_account_text(call, "name", &name);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_account_text(call, "name", &name));
     json_t *arguments = json_pack("{s:o}", "name", ph_account_string(name));
     return ph_account_run(
         call, &(struct ph_account_operation){.name = "app-password revoke", .arguments = arguments});

@@ -7,6 +7,7 @@
 #include "api/account/call-private.h"
 #include "api/api-private.h"
 #include "api/console.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum {
@@ -76,19 +77,17 @@ static void respond(struct ph_http_response *response, unsigned status, const ch
 
 static void respond_json(struct ph_http_response *response, unsigned status, const json_t *value)
 {
-    char *text = json_dumps(value, JSON_COMPACT);
+    PH_LOCAL_HEAP char *text = json_dumps(value, JSON_COMPACT);
     respond(response, status, "application/json", ph_bytes_str(text == NULL ? "{}" : text));
-    free(text);
 }
 
 /* Returns false, for callers that pass it on. */
 static bool refuse(struct ph_http_response *response, unsigned status, const char *reason)
 {
     json_t *text = json_string(reason); /* fails if the reason was cut inside a character */
-    json_t *problem =
+    json_auto_t *problem =
         json_pack("{s:o}", "error", text != NULL ? text : json_string("the input is not valid"));
     respond_json(response, status, problem);
-    json_decref(problem);
     if (status == PH_HTTP_UNAUTHORIZED) {
         ph_http_response_add(response, "WWW-Authenticate", "Bearer");
     }

@@ -5,6 +5,7 @@
  */
 #include "admin/account/rule_types.h"
 #include "api/account/call-private.h"
+#include "base/local.h"
 
 /* Users can grow the list to this size, because every server holds all rules in memory. An administrator can make it longer. */
 enum { RULES_MAX = 200 };
@@ -37,14 +38,13 @@ static int read_pattern(struct ph_account_call *call, struct ph_bytes *out_patte
 
 static int check_room(struct ph_account_call *call, struct ph_bytes pattern)
 {
-    json_t *rules = json_array();
+    json_auto_t *rules = json_array();
     const int result = list_rules(call, rules);
     bool has_room = json_array_size(rules) < RULES_MAX;
     for (size_t i = 0; !has_room && i < json_array_size(rules); i++) {
         const json_t *listed = json_object_get(json_array_get(rules, i), "pattern");
         has_room = ph_bytes_eq(pattern, ph_bytes_str(json_string_value(listed)));
     }
-    json_decref(rules);
     return result != PH_OK || has_room
                ? result
                : ph_fail(call->err, PH_ECONFLICT,
@@ -55,12 +55,9 @@ int ph_account_sender_add(struct ph_account_call *call)
 {
     struct ph_bytes pattern = {0};
     bool blocks = false;
-    int result = ph_account_flag(call, "block", &blocks);
-    result = result == PH_OK ? read_pattern(call, &pattern) : result;
-    result = result == PH_OK ? check_room(call, pattern) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_account_flag(call, "block", &blocks));
+    PH_TRY(read_pattern(call, &pattern));
+    PH_TRY(check_room(call, pattern));
     json_object_set_new(call->answer, "pattern", ph_account_string(pattern));
     json_t *arguments = json_pack("{s:o, s:o*}", "pattern", ph_account_string(pattern), PH_SENDER_NOT_SPAM,
                                   blocks ? NULL : json_true());

@@ -4,6 +4,7 @@
 #include "admin/operations/accounts/invitation.h"
 #include "api/account/call-private.h"
 #include "auth/credential/second_factor.h"
+#include "base/local.h"
 #include "base/utf8.h"
 
 struct ph_page_call ph_account_page_call(struct ph_account_call *call)
@@ -71,32 +72,24 @@ int ph_account_get(struct ph_account_call *call)
     const struct ph_bytes user = call->session.user;
     struct ph_bytes name = {0};
     bool is_in_directory = false;
-    int result = ph_user_is_in_directory(call->admin->accounts, user, &is_in_directory, call->err);
-    result = result == PH_OK
-                 ? ph_user_display_name(call->admin->accounts, user, &call->arena, &name, call->err)
-                 : result;
-    if (result == PH_OK) {
-        json_object_update_new(call->answer,
-                               json_pack("{s:o, s:o, s:b, s:i, s:i}", "user", ph_account_string(user), "name",
-                                         ph_account_string(name), "can_change_password", !is_in_directory,
-                                         "password_min_length", (int)call->service->password_min_length,
-                                         "vault_days", (int)call->admin->vault_days));
-        ph_account_add_language(call);
-        json_object_set_new(
-            call->answer, "needs_app_password",
-            json_boolean(ph_second_factor_of(call->admin->accounts, user) != PH_SECOND_FACTOR_NONE));
-    }
-    return result;
+    PH_TRY(ph_user_is_in_directory(call->admin->accounts, user, &is_in_directory, call->err));
+    PH_TRY(ph_user_display_name(call->admin->accounts, user, &call->arena, &name, call->err));
+    json_object_update_new(call->answer,
+                           json_pack("{s:o, s:o, s:b, s:i, s:i}", "user", ph_account_string(user), "name",
+                                     ph_account_string(name), "can_change_password", !is_in_directory,
+                                     "password_min_length", (int)call->service->password_min_length,
+                                     "vault_days", (int)call->admin->vault_days));
+    ph_account_add_language(call);
+    json_object_set_new(
+        call->answer, "needs_app_password",
+        json_boolean(ph_second_factor_of(call->admin->accounts, user) != PH_SECOND_FACTOR_NONE));
+    return PH_OK;
 }
 
 static int check_new_password(struct ph_account_call *call, struct ph_bytes current, struct ph_bytes password)
 {
     bool is_in_directory = false;
-    const int result =
-        ph_user_is_in_directory(call->admin->accounts, call->session.user, &is_in_directory, call->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_user_is_in_directory(call->admin->accounts, call->session.user, &is_in_directory, call->err));
     if (is_in_directory) {
         return ph_fail(call->err, PH_EDENIED,
                        "your password is kept in your organisation's directory; change it there");
@@ -121,16 +114,12 @@ int ph_account_change_password(struct ph_account_call *call)
     const struct ph_page_call page = ph_account_page_call(call);
     struct ph_bytes current = {0};
     struct ph_bytes password = {0};
-    int result = ph_account_text(call, "current", &current);
-    result = result == PH_OK ? ph_account_text(call, "new", &password) : result;
-    result = result == PH_OK ? check_new_password(call, current, password) : result;
-    result =
-        result == PH_OK ? ph_page_check_password(&page, current, "the current password is wrong") : result;
-    if (result == PH_OK) {
-        result =
-            ph_account_run(call, &(struct ph_account_operation){.name = "user passwd", .secret = password});
-    }
-    return result == PH_OK ? ph_page_begin_session(&page, call->session.user, call->session.via) : result;
+    PH_TRY(ph_account_text(call, "current", &current));
+    PH_TRY(ph_account_text(call, "new", &password));
+    PH_TRY(check_new_password(call, current, password));
+    PH_TRY(ph_page_check_password(&page, current, "the current password is wrong"));
+    PH_TRY(ph_account_run(call, &(struct ph_account_operation){.name = "user passwd", .secret = password}));
+    return ph_page_begin_session(&page, call->session.user, call->session.via);
 }
 
 /* Sets the call's session from the invitation in the body. */
@@ -155,26 +144,22 @@ static int find_invitation(struct ph_account_call *call)
 
 int ph_account_invitation(struct ph_account_call *call)
 {
-    const int result = find_invitation(call);
-    if (result == PH_OK) {
-        json_object_update_new(call->answer,
-                               json_pack("{s:o, s:i}", "user", ph_account_string(call->session.user),
-                                         "password_min_length", (int)call->service->password_min_length));
-    }
-    return result;
+    PH_TRY(find_invitation(call));
+    json_object_update_new(call->answer,
+                           json_pack("{s:o, s:i}", "user", ph_account_string(call->session.user),
+                                     "password_min_length", (int)call->service->password_min_length));
+    return PH_OK;
 }
 
 /* It begins no session, so a second factor is still needed to sign in. */
 int ph_account_invitation_accept(struct ph_account_call *call)
 {
     struct ph_bytes password = {0};
-    int result = find_invitation(call);
-    result = result == PH_OK ? ph_account_text(call, "new", &password) : result;
-    if (result == PH_OK && password.len == 0) {
+    PH_TRY(find_invitation(call));
+    PH_TRY(ph_account_text(call, "new", &password));
+    if (password.len == 0) {
         return ph_fail(call->err, PH_EINVALID, "enter a new password");
     }
-    result = result == PH_OK ? check_new_password(call, PH_BYTES(""), password) : result;
-    return result == PH_OK ? ph_account_run(call, &(struct ph_account_operation){.name = "user passwd",
-                                                                                 .secret = password})
-                           : result;
+    PH_TRY(check_new_password(call, PH_BYTES(""), password));
+    return ph_account_run(call, &(struct ph_account_operation){.name = "user passwd", .secret = password});
 }

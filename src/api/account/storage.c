@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The quota, and the deleted messages that the vault keeps. */
-#include <stdlib.h>
 #include <unicase.h>
 
 #include "api/account/call-private.h"
+#include "base/local.h"
 #include "base/rfc3339.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/separator.h"
@@ -17,8 +17,8 @@ static int add_domain_quota(struct ph_account_call *call)
     static const char *const names[] = {
         [PH_QUOTA_MESSAGES] = "domain_messages", [PH_QUOTA_OCTETS] = "domain_octets"};
     struct ph_quota total;
-    const int result = ph_quota_get_total(call->admin->mailboxes, call->session.user, &total, call->err);
-    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    PH_TRY(ph_quota_get_total(call->admin->mailboxes, call->session.user, &total, call->err));
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         const uint64_t used = type == PH_QUOTA_OCTETS ? total.usage.octets : total.usage.messages;
         if (total.max[type] != PH_QUOTA_UNLIMITED) {
             json_object_set_new(
@@ -26,16 +26,15 @@ static int add_domain_quota(struct ph_account_call *call)
                 json_pack("{s:I, s:I}", "used", (json_int_t)used, "max", (json_int_t)total.max[type]));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_account_quota(struct ph_account_call *call)
 {
-    json_t *items = json_array();
+    json_auto_t *items = json_array();
     const int result = ph_account_run(
         call, &(struct ph_account_operation){.name = "quota show", .user_key = "name", .items = items});
     json_object_update(call->answer, json_array_get(items, 0));
-    json_decref(items);
     return result == PH_OK ? add_domain_quota(call) : result;
 }
 
@@ -59,27 +58,22 @@ static uint8_t *fold(struct ph_bytes text, size_t *out_len)
 static bool contains(struct ph_bytes where, struct ph_bytes folded_part)
 {
     size_t len;
-    uint8_t *folded = fold(where, &len);
-    const bool is_found = folded != NULL && memmem(folded, len, folded_part.ptr, folded_part.len) != NULL;
-    free(folded);
-    return is_found;
+    PH_LOCAL_HEAP uint8_t *folded = fold(where, &len);
+    return folded != NULL && memmem(folded, len, folded_part.ptr, folded_part.len) != NULL;
 }
 
 static json_t *describe(struct ph_account_call *call, const struct ph_vault_item *item)
 {
     char id[PH_UUID_TEXT_LEN + 1];
     char date[PH_RFC3339_BYTES];
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     ph_uuid_format(&item->id, id);
     ph_rfc3339_format(item->deleted_ms, 0, date);
     const struct ph_bytes mailbox =
         ph_mailbox_name_shown(item->mailbox, ph_mailboxes_separator(call->admin->mailboxes), &arena);
-    json_t *message = json_pack("{s:s, s:s, s:o, s:I, s:o, s:o}", "id", id, "deleted", date, "mailbox",
-                                ph_account_string(mailbox), "octets", (json_int_t)item->size, "from",
-                                ph_account_string(item->from), "subject", ph_account_string(item->subject));
-    ph_arena_fini(&arena);
-    return message;
+    return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o}", "id", id, "deleted", date, "mailbox",
+                     ph_account_string(mailbox), "octets", (json_int_t)item->size, "from",
+                     ph_account_string(item->from), "subject", ph_account_string(item->subject));
 }
 
 /* Keeps the LISTED_MAX most recent matches, so memory does not grow with the vault. */
@@ -113,22 +107,18 @@ static int check_vault(struct ph_account_call *call)
 int ph_account_deleted_search(struct ph_account_call *call)
 {
     struct ph_bytes text = {0};
-    int result = check_vault(call);
-    result = result == PH_OK ? ph_account_text(call, "text", &text) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(check_vault(call));
+    PH_TRY(ph_account_text(call, "text", &text));
     if (text.len > SEARCH_BYTES_MAX) {
         return ph_fail(call->err, PH_EINVALID, "the search text is longer than %d bytes", SEARCH_BYTES_MAX);
     }
     size_t len;
-    uint8_t *folded = fold(text, &len);
+    PH_LOCAL_HEAP uint8_t *folded = fold(text, &len);
     struct search search = {.call = call, .text = {folded, len}, .messages = json_array()};
-    result = ph_vault_list_for_user(call->admin->mailboxes, call->session.user, call->admin->vault_days,
-                                    consider, &search, call->err);
+    const int result = ph_vault_list_for_user(call->admin->mailboxes, call->session.user,
+                                              call->admin->vault_days, consider, &search, call->err);
     json_object_set_new(call->answer, "messages", search.messages);
     json_object_set_new(call->answer, "total", json_integer((json_int_t)search.total));
-    free(folded);
     return result;
 }
 

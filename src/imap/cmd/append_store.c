@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores the received messages of APPEND and REPLACE in one plan, and answers the command. */
+#include "base/local.h"
 #include "imap/cmd/append-private.h"
 #include "mailbox/message/properties.h"
 
@@ -79,20 +80,14 @@ int ph_imap_append_add_message(struct ph_conn *conn, struct ph_imap_session *ses
          .references = 1},
     };
     const struct ph_blob_content whole = {.spool = &append->spool, .length = message.total_bytes};
-    int result = ph_message_properties(context->mailboxes, &whole, &append->arena, &message.properties, err);
-    result = result == PH_OK ? ph_blob_put_all(context->blobs, &append->plan, items, 2, err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_message_properties(context->mailboxes, &whole, &append->arena, &message.properties, err));
+    PH_TRY(ph_blob_put_all(context->blobs, &append->plan, items, 2, err));
     if (append->replaced_uid != 0) {
         const struct ph_usage more = ph_imap_append_growth(session, message.total_bytes);
         message.quota = PH_QUOTA_TAKEN;
         if (more.messages > 0 || more.octets > 0) {
-            result = ph_quota_take(context->mailboxes, append->mailbox.user, &more, PH_QUOTA_KEEP,
-                                   &append->plan, err);
-        }
-        if (result != PH_OK) {
-            return result;
+            PH_TRY(ph_quota_take(context->mailboxes, append->mailbox.user, &more, PH_QUOTA_KEEP,
+                                 &append->plan, err));
         }
     }
     message.header_blob = items[0].id;
@@ -159,13 +154,11 @@ static const char *text_of(struct ph_imap_session *session, const struct ph_imap
     if (numbered < append->count) {
         return "Appended";
     }
-    struct ph_buf text = PH_BUF((size_t)32 * PH_IMAP_APPEND_MESSAGES_MAX);
+    PH_LOCAL_BUF(text, (size_t)32 * PH_IMAP_APPEND_MESSAGES_MAX);
     ph_buf_printf(&text, "[APPENDUID %u ", append->mailbox.uid_validity);
     ph_imap_set_put(set, &text);
     ph_buf_str(&text, "] Appended");
-    const char *kept = ph_arena_strdup(&session->arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return kept;
+    return ph_arena_strdup(&session->arena, ph_buf_view(&text));
 }
 
 static enum ph_step stored_resumed(struct ph_conn *conn, struct ph_imap_session *session)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "imap/fetch/fetch.h"
 
@@ -38,14 +39,12 @@ static int find_bytes(struct ph_conn *conn, struct ph_imap_session *session,
 {
     struct ph_imap_fetching *fetching = &reader->fetching;
     struct ph_imap_place place;
-    int result = ph_imap_fetch_place(conn, session, fetching, &url->section, &place, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_imap_fetch_place(conn, session, fetching, &url->section, &place, err));
     if (!place.is_there) {
         return ph_fail(err, PH_ENOTFOUND, "the message has no such part");
     }
     reader->is_filtered = url->section.field_count > 0;
+    int result = PH_OK;
     if (reader->is_filtered) {
         result = ph_imap_fetch_read(conn, session, fetching, place.offset, place.size, err);
         ph_buf_clear(&fetching->scratch);

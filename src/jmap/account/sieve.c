@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/local.h"
 #include "jmap/blob/blobs.h"
 #include "jmap/core/query.h"
 #include "jmap/methods.h"
@@ -79,37 +80,31 @@ int ph_jmap_sieve_open_blob(struct ph_jmap_call *call, const char *id, struct ph
 {
     const struct ph_jmap_request *request = call->request;
     const struct ph_script_info *info = NULL;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes text = {0};
-    ph_arena_init(&arena, 0);
-    int result = find_blob(call, id, &arena, &info);
-    if (result == PH_OK) {
-        result = info == NULL ? ph_fail(call->err, PH_ENOTFOUND, "no blob has this id")
-                              : ph_scripts_get(request->jmap->mailboxes, &request->access,
-                                               request->access.user, info->name, &arena, &text, call->err);
+    PH_TRY(find_blob(call, id, &arena, &info));
+    if (info == NULL) {
+        return ph_fail(call->err, PH_ENOTFOUND, "no blob has this id");
     }
-    if (result == PH_OK) {
-        struct ph_spool content;
-        ph_jmap_spool_init(request->jmap, &content);
-        result = ph_spool_write(&content, text, call->err);
-        ph_jmap_blob_reader_take(reader, &content);
-    }
-    ph_arena_fini(&arena);
+    PH_TRY(ph_scripts_get(request->jmap->mailboxes, &request->access, request->access.user, info->name,
+                          &arena, &text, call->err));
+    struct ph_spool content;
+    ph_jmap_spool_init(request->jmap, &content);
+    const int result = ph_spool_write(&content, text, call->err);
+    ph_jmap_blob_reader_take(reader, &content);
     return result;
 }
 
 int ph_jmap_sieve_look_up_blob(struct ph_jmap_call *call, const char *id, json_t *ids)
 {
     const struct ph_script_info *info = NULL;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const int result = find_blob(call, id, &arena, &info);
     if (info != NULL) {
         char script_id[PH_UUID_TEXT_LEN + 1];
         ph_jmap_uuid(&info->id, script_id);
         json_array_append_new(ids, json_string(script_id));
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -118,25 +113,22 @@ int ph_jmap_sieve_look_up_blob(struct ph_jmap_call *call, const char *id, json_t
 static int check_properties(struct ph_jmap_call *call)
 {
     json_t *properties = NULL;
-    int result = ph_jmap_array(call, "properties", &properties);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(properties); i++) {
+    PH_TRY(ph_jmap_array(call, "properties", &properties));
+    for (size_t i = 0; i < json_array_size(properties); i++) {
         const char *name = json_string_value(json_array_get(properties, i));
         if (name == NULL || (strcmp(name, "id") != 0 && strcmp(name, "name") != 0 &&
                              strcmp(name, "blobId") != 0 && strcmp(name, "isActive") != 0)) {
-            result = ph_jmap_refuse(call, "invalidArguments", "properties: SieveScript has no such property");
+            PH_TRY(ph_jmap_refuse(call, "invalidArguments", "properties: SieveScript has no such property"));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_jmap_sieve_get(struct ph_jmap_call *call)
 {
     struct ph_script_list list;
-    int result = check_properties(call);
-    result = result == PH_OK ? ph_jmap_sieve_list(call, &call->arena, &list) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(check_properties(call));
+    PH_TRY(ph_jmap_sieve_list(call, &call->arena, &list));
     json_t *objects = json_array();
     for (size_t i = 0; i < list.count; i++) {
         json_array_append_new(objects, ph_jmap_sieve_object(&list.items[i]));
@@ -168,14 +160,13 @@ static enum ph_jmap_match matches(const json_t *conditions, void *ctx)
 {
     const struct candidate *candidate = ctx;
     const json_t *is_active = json_object_get(conditions, "isActive");
-    struct ph_buf wanted = PH_BUF(FOLDED_BYTES_MAX);
+    PH_LOCAL_BUF(wanted, FOLDED_BYTES_MAX);
     ph_fold(ph_bytes_first(ph_bytes_str(json_string_value(json_object_get(conditions, "name"))),
                            FOLDED_BYTES_MAX),
             &wanted);
     const struct ph_bytes name = candidate->folded_name;
     const bool has_name = !wanted.has_overflowed &&
                           (wanted.len == 0 || memmem(name.ptr, name.len, wanted.ptr, wanted.len) != NULL);
-    ph_buf_fini(&wanted);
     return has_name && (is_active == NULL || json_is_true(is_active) == candidate->info->is_active)
                ? PH_JMAP_YES
                : PH_JMAP_NO;
@@ -233,7 +224,7 @@ static bool sorts_before(const struct candidate *a, const struct candidate *b, c
 
 static struct candidate make_candidate(const struct ph_script_info *info, struct ph_arena *arena)
 {
-    struct ph_buf folded = PH_BUF(FOLDED_BYTES_MAX);
+    PH_LOCAL_BUF(folded, FOLDED_BYTES_MAX);
     char *upper = ph_arena_strdup(arena, info->name);
     for (char *at = upper; *at != '\0'; at++) {
         *at = (char)(*at >= 'a' && *at <= 'z' ? *at - ('a' - 'A') : *at);
@@ -241,7 +232,6 @@ static struct candidate make_candidate(const struct ph_script_info *info, struct
     ph_fold(info->name, &folded);
     const struct candidate candidate = {info, ph_arena_bytes(arena, ph_buf_view(&folded)),
                                         ph_bytes_str(upper)};
-    ph_buf_fini(&folded);
     return candidate;
 }
 
@@ -250,14 +240,11 @@ int ph_jmap_sieve_query(struct ph_jmap_call *call)
     json_t *filter = NULL;
     json_t *sort = NULL;
     struct ph_script_list list = {0};
-    int result = ph_jmap_object(call, "filter", &filter);
-    result = result == PH_OK ? ph_jmap_check_filter(call, filter, check_condition, NULL) : result;
-    result = result == PH_OK ? ph_jmap_array(call, "sort", &sort) : result;
-    result = result == PH_OK ? check_sort(call, sort) : result;
-    result = result == PH_OK ? ph_jmap_sieve_list(call, &call->arena, &list) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_jmap_object(call, "filter", &filter));
+    PH_TRY(ph_jmap_check_filter(call, filter, check_condition, NULL));
+    PH_TRY(ph_jmap_array(call, "sort", &sort));
+    PH_TRY(check_sort(call, sort));
+    PH_TRY(ph_jmap_sieve_list(call, &call->arena, &list));
     /* A user has few scripts, so an insertion sort will do. */
     struct candidate *found = ph_arena_alloc(&call->arena, (list.count + 1) * sizeof *found);
     size_t count = 0;

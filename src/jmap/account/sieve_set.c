@@ -3,6 +3,7 @@
  * SieveScript/set and SieveScript/validate: RFC 9661 sections 2.4 and 2.6. The list of scripts is read again after each change,
  * so that a record sees the records before it.
  */
+#include "base/local.h"
 #include "jmap/account/sieve.h"
 #include "jmap/blob/blobs.h"
 #include "jmap/core/refusal.h"
@@ -174,7 +175,7 @@ static void create(struct setting *setting, const char *creation_id, json_t *rec
     struct ph_script_info info;
     struct ph_bytes name = {0};
     struct ph_bytes text = {0};
-    json_t *defaults = json_pack("{s:b}", "isActive", false);
+    json_auto_t *defaults = json_pack("{s:b}", "isActive", false);
     const bool is_object = check_properties(setting, record, defaults);
     if (is_object) {
         (void)take_name(setting, json_object_get(record, "name"), &name);
@@ -185,7 +186,6 @@ static void create(struct setting *setting, const char *creation_id, json_t *rec
         ph_jmap_created(setting->call, creation_id, json_string_value(json_object_get(object, "id")));
         ph_jmap_set_done(setting->call, "created", creation_id, object);
     }
-    json_decref(defaults);
 }
 
 static void patch_script(struct setting *setting, struct ph_script_info info, json_t *patch,
@@ -210,7 +210,7 @@ static void patch_script(struct setting *setting, struct ph_script_info info, js
         return;
     }
     info.name = name;
-    json_t *after = ph_jmap_sieve_object(&info);
+    json_auto_t *after = ph_jmap_sieve_object(&info);
     json_t *changed = replaces || json_is_null(new_name) ? json_object() : json_null();
     if (replaces) {
         json_object_set(changed, "blobId", json_object_get(after, "blobId"));
@@ -219,7 +219,6 @@ static void patch_script(struct setting *setting, struct ph_script_info info, js
         json_object_set(changed, "name", json_object_get(after, "name"));
     }
     ph_jmap_set_done(setting->call, "updated", json_string_value(json_object_get(before, "id")), changed);
-    json_decref(after);
 }
 
 static void update(struct setting *setting, const char *id, json_t *patch)
@@ -229,9 +228,8 @@ static void update(struct setting *setting, const char *id, json_t *patch)
         (void)reject(setting, "notFound", "no script has this id");
         return;
     }
-    json_t *before = ph_jmap_sieve_object(info);
+    json_auto_t *before = ph_jmap_sieve_object(info);
     patch_script(setting, *info, patch, before);
-    json_decref(before);
 }
 
 static void destroy(struct setting *setting, const char *id)
@@ -326,11 +324,8 @@ static int activate(struct setting *setting, const char *id, bool deactivates)
     if (after == NULL && (!deactivates || before == NULL)) {
         return PH_OK;
     }
-    const int result = ph_scripts_activate(setting->mailboxes, setting->access, setting->access->user,
-                                           after == NULL ? PH_BYTES("") : after->name, setting->call->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_scripts_activate(setting->mailboxes, setting->access, setting->access->user,
+                               after == NULL ? PH_BYTES("") : after->name, setting->call->err));
     if (before != NULL && before != after) {
         report_active(setting->call, before, false);
     }

@@ -8,6 +8,7 @@
 
 #include <xxhash.h>
 
+#include "base/local.h"
 #include "delivery/outgoing/sending.h"
 #include "jmap/account/submission_track.h"
 #include "store/account/submission.h"
@@ -90,10 +91,9 @@ static bool merge_event(const struct ph_submission_event *event, void *ctx)
         json_object_set_new(merging->records, id, json_pack("{s:{}}", "status"));
     }
     json_t *record = json_object_get(merging->records, id);
-    json_t *data = json_loadb((const char *)event->data.ptr, event->data.len, 0, NULL);
+    json_auto_t *data = json_loadb((const char *)event->data.ptr, event->data.len, 0, NULL);
     merge_statuses(json_object_get(record, "status"), json_object_get(data, "status"));
     json_object_update_missing(record, data);
-    json_decref(data);
     return true;
 }
 
@@ -247,8 +247,8 @@ static int check_state(struct ph_jmap_call *call, const char *state, uint64_t fi
     }
     const char *found = NULL;
     out_position->first_day = day;
-    int result = read_state(call, out_position, &found);
-    return result != PH_OK || strcmp(found, state) == 0 ? result : refuse_state(call);
+    PH_TRY(read_state(call, out_position, &found));
+    return strcmp(found, state) == 0 ? PH_OK : refuse_state(call);
 }
 
 struct tally {
@@ -331,11 +331,10 @@ static bool note_event(const struct ph_submission_event *event, void *ctx)
         if (change == NULL) {
             return false;
         }
-        json_t *data = json_loadb((const char *)event->data.ptr, event->data.len, 0, NULL);
+        json_auto_t *data = json_loadb((const char *)event->data.ptr, event->data.len, 0, NULL);
         change->is_created = change->is_created || (is_new && json_object_get(data, "created") != NULL);
         change->is_destroyed =
             change->is_destroyed || has_expired || json_object_get(data, "destroyed") != NULL;
-        json_decref(data);
     }
     walk->last = event->id;
     return true;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* EmailSubmission/get, /changes, /query and /queryChanges (RFC 8621 sections 7.1 to 7.4). */
 #include "base/json.h"
+#include "base/local.h"
 #include "base/rfc3339.h"
 #include "jmap/account/submission_log.h"
 #include "jmap/core/query.h"
@@ -19,17 +20,17 @@ static bool is_one_of(const char *words, const char *word)
 static int check_properties(struct ph_jmap_call *call)
 {
     json_t *properties = NULL;
-    int result = ph_jmap_array(call, "properties", &properties);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(properties); i++) {
+    PH_TRY(ph_jmap_array(call, "properties", &properties));
+    for (size_t i = 0; i < json_array_size(properties); i++) {
         const char *name = json_string_value(json_array_get(properties, i));
         if (name == NULL ||
             !is_one_of("id identityId emailId threadId envelope sendAt undoStatus deliveryStatus "
                        "dsnBlobIds mdnBlobIds",
                        name)) {
-            result = ph_jmap_refuse(call, "invalidArguments", "properties: unknown EmailSubmission property");
+            PH_TRY(ph_jmap_refuse(call, "invalidArguments", "properties: unknown EmailSubmission property"));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int read_some(struct ph_jmap_call *call, const json_t *ids, json_t **out_objects)
@@ -54,21 +55,16 @@ static int read_some(struct ph_jmap_call *call, const json_t *ids, json_t **out_
 int ph_jmap_submission_get(struct ph_jmap_call *call)
 {
     const char *state = NULL;
-    json_t *ids = NULL;
-    json_t *objects = NULL;
-    int result = check_properties(call);
-    result = result == PH_OK ? ph_jmap_ids(call, &ids) : result;
-    result = result == PH_OK ? ph_submission_state(call, &state) : result;
-    if (result == PH_OK) {
-        result = ids == NULL ? ph_submission_read_all(call, &objects) : read_some(call, ids, &objects);
+    json_auto_t *ids = NULL;
+    json_auto_t *objects = NULL;
+    PH_TRY(check_properties(call));
+    PH_TRY(ph_jmap_ids(call, &ids));
+    PH_TRY(ph_submission_state(call, &state));
+    PH_TRY(ids == NULL ? ph_submission_read_all(call, &objects) : read_some(call, ids, &objects));
+    if (json_array_size(objects) > PH_JMAP_GET_MAX) {
+        PH_TRY(ph_jmap_refuse(call, "requestTooLarge", "there are more submissions than maxObjectsInGet"));
     }
-    if (result == PH_OK && json_array_size(objects) > PH_JMAP_GET_MAX) {
-        result = ph_jmap_refuse(call, "requestTooLarge", "there are more submissions than maxObjectsInGet");
-    }
-    result = result == PH_OK ? ph_jmap_answer_get(call, state, json_incref(objects)) : result;
-    json_decref(objects);
-    json_decref(ids);
-    return result;
+    return ph_jmap_answer_get(call, state, json_incref(objects));
 }
 
 /* ---- /changes ---- */
@@ -78,11 +74,10 @@ static int report_change(struct ph_jmap_call *call, const struct ph_submission_c
     const char *list = change->is_created ? NULL : "destroyed";
     int result = PH_OK;
     if (!change->is_destroyed) {
-        json_t *record = NULL; /* the queue still reports on a destroyed submission */
+        json_auto_t *record = NULL; /* the queue still reports on a destroyed submission */
         result = ph_submission_read(call, &change->id, &record);
         list = change->is_created ? "created" : "updated";
         list = record == NULL ? NULL : list;
-        json_decref(record);
     }
     if (list != NULL) {
         char id[PH_UUID_TEXT_LEN + 1];
@@ -210,7 +205,7 @@ static int find_results(struct ph_jmap_call *call, struct ph_jmap_results *resul
 {
     json_t *filter = NULL;
     json_t *sort = NULL;
-    json_t *objects = NULL;
+    json_auto_t *objects = NULL;
     int result = ph_jmap_object(call, "filter", &filter);
     result = result == PH_OK ? ph_jmap_check_filter(call, filter, check_condition, NULL) : result;
     result = result == PH_OK ? ph_jmap_array(call, "sort", &sort) : result;
@@ -234,16 +229,15 @@ static int find_results(struct ph_jmap_call *call, struct ph_jmap_results *resul
     }
     results->ids = ids;
     results->count = count;
-    json_decref(objects);
     return result;
 }
 
 int ph_jmap_submission_query(struct ph_jmap_call *call)
 {
     struct ph_jmap_results results = {0};
-    int result = ph_submission_state(call, &results.state);
-    result = result == PH_OK ? find_results(call, &results) : result;
-    return result == PH_OK ? ph_jmap_answer_query(call, &results) : result;
+    PH_TRY(ph_submission_state(call, &results.state));
+    PH_TRY(find_results(call, &results));
+    return ph_jmap_answer_query(call, &results);
 }
 
 int ph_jmap_submission_query_changes(struct ph_jmap_call *call)

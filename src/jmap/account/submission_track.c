@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "delivery/expand/queued_names.h"
 #include "jmap/jmap-private.h"
 #include "store/account/submission.h"
@@ -52,16 +53,14 @@ static json_t *reply_of(const struct ph_queue_result *result)
                                         [PH_QUEUE_SENT] = "250",
                                         [PH_QUEUE_FAILED] = "554",
                                         [PH_QUEUE_CANCELED] = "554"};
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     if (!result->is_remote_reply) {
         const char *code = codes[result->state];
         bool has_status = result->status[0] != '\0';
         ph_buf_printf(&text, "%s %c%s ", code, code[0], has_status ? result->status + 1 : ".0.0");
     }
     ph_buf_str(&text, result->reply);
-    json_t *reply = ph_jmap_text(ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return reply;
+    return ph_jmap_text(ph_buf_view(&text));
 }
 
 static const char *delivered_of(const struct ph_queue_result *result)
@@ -79,7 +78,7 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
     if (!ph_submission_of(message, &id)) {
         return PH_OK;
     }
-    json_t *statuses = json_object();
+    json_auto_t *statuses = json_object();
     for (unsigned i = 0; i < count; i++) {
         const struct ph_queue_result *result = &outcomes[i].result;
         if (result->state == PH_QUEUE_PENDING && result->status[0] == '5') {
@@ -90,16 +89,11 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
             json_pack("{s:o, s:s}", "smtpReply", reply_of(result), "delivered", delivered_of(result)));
     }
     const struct ph_submission_store *store = ctx;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes user;
-    ph_arena_init(&arena, 0);
-    const int result =
-        json_object_size(statuses) > 0 && ph_queued_user(store->accounts, message, &arena, &user)
-            ? ph_submission_append(store, user, &id, json_pack("{s:O}", "status", statuses), NULL, err)
-            : PH_OK;
-    json_decref(statuses);
-    ph_arena_fini(&arena);
-    return result;
+    return json_object_size(statuses) > 0 && ph_queued_user(store->accounts, message, &arena, &user)
+               ? ph_submission_append(store, user, &id, json_pack("{s:O}", "status", statuses), NULL, err)
+               : PH_OK;
 }
 
 int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_bytes user,

@@ -5,6 +5,7 @@
  * boundary and the charset of a text value.
  */
 #include "base/json.h"
+#include "base/local.h"
 #include "jmap/email/compose.h"
 #include "jmap/email/header.h"
 #include "mime/content_value.h"
@@ -230,9 +231,8 @@ static bool put_references(struct ph_jmap_part_header *header, json_t *seen, str
     const char *location = ph_json_text(header->part, "location");
     bool is_valid = true;
     if (cid != NULL) {
-        json_t *ids = json_pack("[s]", cid);
+        json_auto_t *ids = json_pack("[s]", cid);
         is_valid = ph_jmap_put_field(out, "header:Content-ID:asMessageIds", ids);
-        json_decref(ids);
         json_object_set_new(seen, "content-id", json_true());
     }
     if (location != NULL) {
@@ -247,7 +247,7 @@ static bool put_field(struct ph_jmap_part_header *header, const char *property, 
                       json_t *seen, struct ph_buf *out)
 {
     struct ph_jmap_header_property field;
-    struct ph_buf merged = PH_BUF(FIELD_BYTES_MAX);
+    PH_LOCAL_BUF(merged, FIELD_BYTES_MAX);
     const char *name = is_set_field(property, value, &field) ? lower_case(header->arena, field.name) : "";
     if (strcmp(name, "content-transfer-encoding") == 0) {
         return refuse(header, property, "the server chooses the Content-Transfer-Encoding");
@@ -258,7 +258,6 @@ static bool put_field(struct ph_jmap_part_header *header, const char *property, 
     json_object_set_new(seen, name, json_true());
     bool is_merged = strcmp(name, "content-type") == 0 || strcmp(name, "content-disposition") == 0;
     bool is_valid = ph_jmap_put_field(is_merged ? &merged : out, property, value);
-    ph_buf_fini(&merged);
     return is_valid || refuse(header, property, "a part has an invalid header field");
 }
 

@@ -8,6 +8,7 @@
  */
 #include "jmap/email/query_changes.h"
 
+#include "base/local.h"
 #include "jmap/email/query_digest.h"
 
 enum {
@@ -63,7 +64,7 @@ const char *ph_jmap_email_query_state(struct ph_jmap_call *call, const char *ema
     const size_t count = has_head ? PH_QUERY_HEAD : results->found.count;
     struct ph_query_digest digest = {0};
     uint8_t bytes[HEAD_STATE_BYTES];
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     for (size_t i = 0; i < count; i++) {
         ph_query_digest_toggle(&digest, &results->found.ids[i], sort_bits_of(results, i));
     }
@@ -78,9 +79,7 @@ const char *ph_jmap_email_query_state(struct ph_jmap_call *call, const char *ema
     ph_buf_byte(&text, '~');
     ph_jmap_put_base64(ph_bytes_of(bytes, has_head ? HEAD_STATE_BYTES : DIGEST_BYTES), &text);
     ph_buf_str(&text, has_head && results->has_raced ? PH_QUERY_RACED_SUFFIX : "");
-    const char *state = ph_arena_strdup(&call->arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return state;
+    return ph_arena_strdup(&call->arena, ph_buf_view(&text));
 }
 
 static struct summary parse_summary(const char *state)
@@ -89,7 +88,7 @@ static struct summary parse_summary(const char *state)
     const struct ph_bytes rest = ph_bytes_from(all, ph_bytes_find(all, '~') + 1);
     const struct ph_bytes text = ph_bytes_first(rest, ph_bytes_find(rest, '~'));
     const char *suffix = strrchr(state, '~');
-    struct ph_buf bytes = PH_BUF(text.len + 4);
+    PH_LOCAL_BUF(bytes, text.len + 4);
     struct summary summary = {.has_raced = suffix != NULL && strcmp(suffix, PH_QUERY_RACED_SUFFIX) == 0};
     if (text.len > 0 && text.len < (size_t)2 * HEAD_STATE_BYTES && ph_jmap_take_base64(text, &bytes)) {
         summary.has_boundary = bytes.len == HEAD_STATE_BYTES;
@@ -102,7 +101,6 @@ static struct summary parse_summary(const char *state)
         summary.boundary.date_ms = (int64_t)take_word(bytes.ptr + DIGEST_BYTES);
         memcpy(summary.boundary.id.b, bytes.ptr + DIGEST_BYTES + WORD_BYTES, PH_UUID_BYTES);
     }
-    ph_buf_fini(&bytes);
     return summary;
 }
 
@@ -235,11 +233,8 @@ int ph_jmap_answer_email_query_changes(const struct ph_jmap_changes *changes, co
             /* A message that arrived during the query can be both a result and newer than the state. */
             (void)find_earlier_results(changes, results->sort_bit_count, true, &summary.digest, verdicts);
         }
-        const int result = summary.has_boundary
-                               ? judge_past_head(changes, filter, &summary, results->is_collapsed, verdicts)
-                               : PH_OK;
-        if (result != PH_OK) {
-            return result;
+        if (summary.has_boundary) {
+            PH_TRY(judge_past_head(changes, filter, &summary, results->is_collapsed, verdicts));
         }
     }
     struct ph_uuid *ids = ph_arena_alloc(arena, (changes->count + 1) * sizeof *ids);
@@ -258,9 +253,9 @@ int ph_jmap_email_query_changes_find(struct ph_jmap_changes *changes, const char
 {
     struct ph_jmap_call *call = changes->call;
     changes->max = PH_JMAP_CHANGES_MAX;
-    const int result =
-        ph_jmap_changes_find(changes, ph_arena_strdup(&call->arena, ph_bytes_of(since, strcspn(since, "~"))));
-    return result == PH_OK && changes->has_more
+    PH_TRY(ph_jmap_changes_find(changes,
+                                ph_arena_strdup(&call->arena, ph_bytes_of(since, strcspn(since, "~")))));
+    return changes->has_more
                ? ph_jmap_refuse(call, "tooManyChanges", "cannot calculate the changes: run the query again")
-               : result;
+               : PH_OK;
 }

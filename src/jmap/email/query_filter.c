@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "jmap/core/budget.h"
 #include "jmap/email/query-private.h"
@@ -221,21 +222,19 @@ static int read_batch(struct querying *querying, const struct wanted *wanted, si
 int ph_jmap_query_read_each(struct querying *querying, const struct ph_jmap_candidate *const *list,
                             size_t count, ph_jmap_query_use *use)
 {
-    struct wanted *wanted = ph_alloc((count + 1) * sizeof *wanted);
-    int result = PH_OK;
+    PH_LOCAL_HEAP struct wanted *wanted = ph_alloc((count + 1) * sizeof *wanted);
     for (size_t i = 0; i < count; i++) {
         wanted[i] = (struct wanted){list[i], i};
     }
     qsort(wanted, count, sizeof *wanted, by_row);
-    for (size_t at = 0, end = 0; result == PH_OK && at < count; at = end) {
+    for (size_t at = 0, end = 0; at < count; at = end) {
         while (end < count && end - at < BATCH &&
                wanted[end].candidate->folders[0] == wanted[at].candidate->folders[0]) {
             end++;
         }
-        result = read_batch(querying, wanted + at, end - at, use);
+        PH_TRY(read_batch(querying, wanted + at, end - at, use));
     }
-    free(wanted);
-    return result;
+    return PH_OK;
 }
 
 static enum ph_jmap_match judge(struct querying *querying, const struct ph_jmap_candidate *candidate,
@@ -362,10 +361,7 @@ int ph_jmap_query_judge_ids(struct querying *querying, const struct ph_jmap_fold
 
 int ph_jmap_query_filter(struct querying *querying)
 {
-    const int result = gather(querying);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(gather(querying));
     if (querying->thread_keywords.count > 0) {
         ph_jmap_judge_threads(querying->candidates, querying->candidate_count, &querying->thread_keywords,
                               &querying->call->arena);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/local.h"
 #include "base/rfc3339.h"
 #include "jmap/email/query-private.h"
 #include "jmap/email/thread.h"
@@ -138,12 +139,12 @@ static int read_all(struct page *page)
     if (page->is_filtered && !page->has_all) {
         return PH_JMAP_NEEDS_SCAN;
     }
-    int result = page->has_all ? PH_OK : ph_jmap_query_scan(page->querying, &results);
-    if (result == PH_OK && !page->has_all) {
+    PH_TRY(page->has_all ? PH_OK : ph_jmap_query_scan(page->querying, &results));
+    if (!page->has_all) {
         page->found = results.found;
         page->has_all = true;
     }
-    return result;
+    return PH_OK;
 }
 
 /* Reads at least the first WANTED results. */
@@ -184,14 +185,9 @@ static int read_window(struct page *page)
     const char *anchor;
     json_int_t start = 0;
     json_int_t limit = 0;
-    int result = ph_jmap_string(call, "anchor", &anchor);
-    if (result == PH_OK) {
-        result = ph_jmap_int(call, anchor == NULL ? "position" : "anchorOffset", INT32_MIN, 0, &start);
-    }
-    result = result == PH_OK ? ph_jmap_int(call, "limit", 0, INT32_MAX, &limit) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_jmap_string(call, "anchor", &anchor));
+    PH_TRY(ph_jmap_int(call, anchor == NULL ? "position" : "anchorOffset", INT32_MIN, 0, &start));
+    PH_TRY(ph_jmap_int(call, "limit", 0, INT32_MAX, &limit));
     if (start > RESULTS_MAX || limit > RESULTS_MAX || (anchor == NULL && start < 0)) {
         return read_all(page);
     }
@@ -199,10 +195,10 @@ static int read_window(struct page *page)
     struct ph_uuid id;
     if (real != NULL && ph_jmap_uuid_parse(real, &id)) {
         size_t end;
-        result = read_through(page, &id, 1, &end);
+        PH_TRY(read_through(page, &id, 1, &end));
         start += (json_int_t)end - 1;
     }
-    return result == PH_OK ? read_first(page, (size_t)((start < 0 ? 0 : start) + limit)) : result;
+    return read_first(page, (size_t)((start < 0 ? 0 : start) + limit));
 }
 
 /* The stored counts give the total, except of a range of dates. */
@@ -210,21 +206,19 @@ static int count_omitted(struct page *page)
 {
     const struct ph_mailbox_counts *counts;
     bool wants_total = false;
-    int result = ph_jmap_bool(page->call, "calculateTotal", &wants_total);
-    if (result != PH_OK || !wants_total || page->has_all) {
-        return result;
+    PH_TRY(ph_jmap_bool(page->call, "calculateTotal", &wants_total));
+    if (!wants_total || page->has_all) {
+        return PH_OK;
     }
     if (page->order.after_ms != INT64_MIN || page->order.before_ms != INT64_MAX) {
         return read_all(page);
     }
-    result = ph_jmap_read_counts(page->call, &counts);
-    if (result == PH_OK) {
-        counts += page->mailbox_id == NULL ? page->folders->count
-                                           : (size_t)(page->mailboxes - page->folders->mailboxes);
-        const size_t total = (size_t)(page->order.collapses ? counts->threads : counts->emails);
-        page->found.omitted = total > page->found.count ? total - page->found.count : 0;
-    }
-    return result;
+    PH_TRY(ph_jmap_read_counts(page->call, &counts));
+    counts += page->mailbox_id == NULL ? page->folders->count
+                                       : (size_t)(page->mailboxes - page->folders->mailboxes);
+    const size_t total = (size_t)(page->order.collapses ? counts->threads : counts->emails);
+    page->found.omitted = total > page->found.count ? total - page->found.count : 0;
+    return PH_OK;
 }
 
 /* ---- Concurrent changes ---- */
@@ -285,14 +279,13 @@ static void leave_out_arrivals(struct page *page, const struct ph_jmap_changes *
  * The entry of the second half is then in the log. Returns RACED if one of the new messages has changed again. */
 static int confirm_arrivals(const struct page *page, const struct ph_jmap_changes *late)
 {
-    struct ph_jmap_changes later = changes_for(page);
+    PH_LOCAL(ph_jmap_changes_fini) struct ph_jmap_changes later = changes_for(page);
     const int result = ph_jmap_changes_find(&later, late->state);
     bool is_confirmed = !later.has_more;
     for (size_t i = 0; i < later.count; i++) {
         const struct ph_jmap_change *change = ph_jmap_changes_of(late, &later.list[i].id);
         is_confirmed &= change == NULL || change->existed || !later.list[i].has_moved;
     }
-    ph_jmap_changes_fini(&later);
     return result == PH_OK && !is_confirmed ? RACED : result;
 }
 
@@ -451,16 +444,14 @@ static int list_changes(struct page *page, const struct ph_jmap_changes *changes
 
 static int answer_changes(struct page *page, const char *since)
 {
-    struct ph_jmap_changes changes = changes_for(page);
+    PH_LOCAL(ph_jmap_changes_fini) struct ph_jmap_changes changes = changes_for(page);
     int result = ph_jmap_email_query_changes_find(&changes, since);
     const bool is_exact = (changes.is_logged || ph_jmap_has_log(page->call->request->jmap)) &&
                           strcmp(since + strcspn(since, "~"), exact_suffix) == 0;
     result = result == PH_OK ? read_through_added(page, &changes, is_exact) : result;
     result = result == PH_OK ? count_omitted(page) : result;
     result = result == PH_OK ? settle(page, &changes) : result;
-    result = result == PH_OK ? list_changes(page, &changes, is_exact) : result;
-    ph_jmap_changes_fini(&changes);
-    return result;
+    return result == PH_OK ? list_changes(page, &changes, is_exact) : result;
 }
 
 /* ---- Filtered pages ---- */
@@ -524,27 +515,25 @@ static int read_for_changes(struct page *page, struct ph_jmap_changes *changes,
         return PH_JMAP_NEEDS_SCAN;
     }
     /* Further attempts read more, so that a head remains without the messages that arrive. */
-    int result = read_first(page, PH_QUERY_HEAD + 1 + ((size_t)page->attempt * FIRST_STEP));
-    if (result == PH_OK) {
-        result = page->order.collapses ? read_through_threads(page, changes, false)
-                                       : read_through_matches(page, changes);
-    }
-    while (result == PH_OK && !page->has_all) {
+    PH_TRY(read_first(page, PH_QUERY_HEAD + 1 + ((size_t)page->attempt * FIRST_STEP)));
+    PH_TRY(page->order.collapses ? read_through_threads(page, changes, false)
+                                 : read_through_matches(page, changes));
+    while (!page->has_all) {
         const struct ph_jmap_email_results results = results_of(page);
         if (ph_jmap_query_is_past(&results, page->found.count - 1, boundary)) {
             break;
         }
-        result = read_first(page, page->found.count + FIRST_STEP);
+        PH_TRY(read_first(page, page->found.count + FIRST_STEP));
     }
-    result = result == PH_OK ? settle(page, changes) : result;
-    return result == PH_OK && !page->has_all && page->found.count <= PH_QUERY_HEAD ? RACED : result;
+    PH_TRY(settle(page, changes));
+    return !page->has_all && page->found.count <= PH_QUERY_HEAD ? RACED : PH_OK;
 }
 
 static int read_for_query(struct page *page)
 {
-    int result = read_window(page);
-    result = result == PH_OK && !page->has_all ? read_first(page, PH_QUERY_HEAD + 1) : result;
-    return result == PH_OK ? ph_jmap_query_check_race(page->call, page->state, &page->has_raced) : result;
+    PH_TRY(read_window(page));
+    PH_TRY(!page->has_all ? read_first(page, PH_QUERY_HEAD + 1) : PH_OK);
+    return ph_jmap_query_check_race(page->call, page->state, &page->has_raced);
 }
 
 static int answer_filtered(struct page *page, const char *since)

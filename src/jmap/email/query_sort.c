@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/hash_index.h"
+#include "base/local.h"
 #include "jmap/email/header.h"
 #include "jmap/email/query-private.h"
 #include "mime/address.h"
@@ -82,11 +83,9 @@ int ph_jmap_query_take_sorts(struct querying *querying)
 
 static struct ph_bytes folded(struct ph_arena *arena, struct ph_bytes text)
 {
-    struct ph_buf out = PH_BUF(TEXT_MAX);
+    PH_LOCAL_BUF(out, TEXT_MAX);
     ph_fold(text, &out);
-    struct ph_bytes kept = ph_arena_bytes(arena, ph_bytes_first(ph_buf_view(&out), KEY_MAX));
-    ph_buf_fini(&out);
-    return kept;
+    return ph_arena_bytes(arena, ph_bytes_first(ph_buf_view(&out), KEY_MAX));
 }
 
 /* The name, else the address, of the first. */
@@ -94,9 +93,8 @@ static struct ph_bytes address_key(struct ph_arena *arena, struct ph_bytes value
 {
     struct ph_mime_address_reader reader = ph_mime_addresses(value);
     struct ph_mime_address address;
-    struct ph_arena parsing;
-    struct ph_buf text = PH_BUF(TEXT_MAX);
-    ph_arena_init(&parsing, 0);
+    PH_LOCAL_ARENA(parsing);
+    PH_LOCAL_BUF(text, TEXT_MAX);
     while (ph_mime_address_next(&reader, &parsing, &address)) {
         if (address.kind == PH_MIME_ADDRESS_MAILBOX) {
             ph_encoded_words_decode(address.name, &text);
@@ -108,19 +106,14 @@ static struct ph_bytes address_key(struct ph_arena *arena, struct ph_bytes value
             break;
         }
     }
-    struct ph_bytes key = folded(arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    ph_arena_fini(&parsing);
-    return key;
+    return folded(arena, ph_buf_view(&text));
 }
 
 static struct ph_bytes subject_key(struct ph_arena *arena, struct ph_bytes value)
 {
-    struct ph_buf text = PH_BUF(TEXT_MAX);
+    PH_LOCAL_BUF(text, TEXT_MAX);
     (void)ph_base_subject(value, &text);
-    struct ph_bytes key = folded(arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return key;
+    return folded(arena, ph_buf_view(&text));
 }
 
 /* What has to be read from the message. */
@@ -270,9 +263,9 @@ static void collapse(struct querying *querying)
 
 int ph_jmap_query_sort(struct querying *querying)
 {
-    int result = sort(querying);
-    if (result == PH_OK && querying->collapses) {
+    PH_TRY(sort(querying));
+    if (querying->collapses) {
         collapse(querying);
     }
-    return result;
+    return PH_OK;
 }

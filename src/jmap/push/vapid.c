@@ -7,6 +7,7 @@
 #include <openssl/param_build.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "http/client.h"
 #include "jmap/state/state.h"
@@ -146,8 +147,8 @@ static bool put_token(const struct ph_jmap *jmap, const struct key *key, json_t 
     json_t *subject = jmap->push_contact[0] != '\0' ? json_string(jmap->push_contact)
                                                     : json_sprintf("mailto:postmaster@%s", jmap->hostname);
     json_int_t expires = (json_int_t)(ph_real_us(jmap->clock) / 1000000) + LIFETIME_SECONDS;
-    json_t *claims = json_pack("{s:O, s:I, s:o}", "aud", audience, "exp", expires, "sub", subject);
-    char *text = json_dumps(claims, JSON_COMPACT);
+    json_auto_t *claims = json_pack("{s:O, s:I, s:o}", "aud", audience, "exp", expires, "sub", subject);
+    PH_LOCAL_HEAP char *text = json_dumps(claims, JSON_COMPACT);
     ph_jmap_put_base64(PH_BYTES("{\"typ\":\"JWT\",\"alg\":\"ES256\"}"), token);
     ph_buf_byte(token, '.');
     ph_jmap_put_base64(ph_bytes_str(text), token);
@@ -156,8 +157,6 @@ static bool put_token(const struct ph_jmap *jmap, const struct key *key, json_t 
         ph_buf_byte(token, '.');
         ph_jmap_put_base64(ph_bytes_of(signature, sizeof signature), token);
     }
-    free(text);
-    json_decref(claims);
     return is_signed && !token->has_overflowed;
 }
 

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "jmap/core/accounts.h"
 
@@ -31,11 +32,9 @@ int ph_jmap_read_position(struct ph_jmap_call *call)
     if (request->position != NULL || !ph_jmap_uses_change_log(request->jmap)) {
         return PH_OK;
     }
-    const int result = ph_change_log_position(request->jmap->mailboxes, request->owner, &position, call->err);
-    if (result == PH_OK) {
-        keep_position(request, &position);
-    }
-    return result;
+    PH_TRY(ph_change_log_position(request->jmap->mailboxes, request->owner, &position, call->err));
+    keep_position(request, &position);
+    return PH_OK;
 }
 
 /* Hashes the set of mailboxes that the user can see in a shared account. Sharing is not logged, so a state ends when it changes. */
@@ -46,34 +45,31 @@ static int read_view(struct ph_jmap_call *call, uint32_t *out_view)
     if (ph_jmap_is_own_account(call->request)) {
         return PH_OK;
     }
-    const int result = ph_jmap_read_folders(call, &folders);
-    for (size_t i = 0; result == PH_OK && i < folders->count; i++) {
+    PH_TRY(ph_jmap_read_folders(call, &folders));
+    for (size_t i = 0; i < folders->count; i++) {
         *out_view += (uint32_t)ph_jmap_folder_hash(&folders->mailboxes[i].id);
     }
-    return result;
+    return PH_OK;
 }
 
 static const char *format(const struct ph_change_position *position, uint32_t view, struct ph_arena *arena)
 {
-    struct ph_buf bytes = PH_BUF(STATE_BYTES_MAX);
-    struct ph_buf text = PH_BUF((size_t)2 * STATE_BYTES_MAX);
+    PH_LOCAL_BUF(bytes, STATE_BYTES_MAX);
+    PH_LOCAL_BUF(text, (size_t)2 * STATE_BYTES_MAX);
     for (unsigned i = 0; i < VIEW_BYTES; i++) {
         ph_buf_byte(&bytes, (uint8_t)(view >> (8 * i)));
     }
     ph_change_position_encode(position, &bytes);
     ph_buf_byte(&text, 'l');
     ph_jmap_put_base64(ph_buf_view(&bytes), &text);
-    const char *state = ph_arena_strdup(arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    ph_buf_fini(&bytes);
-    return state;
+    return ph_arena_strdup(arena, ph_buf_view(&text));
 }
 
 bool ph_jmap_parse_logged_state(const char *state, struct ph_change_position *out_position,
                                 uint32_t *out_view)
 {
     const struct ph_bytes text = ph_bytes_from(ph_bytes_str(state), 1);
-    struct ph_buf bytes = PH_BUF(text.len + 4);
+    PH_LOCAL_BUF(bytes, text.len + 4);
     const bool is_state =
         ph_jmap_is_logged_state(state) && text.len < (size_t)2 * STATE_BYTES_MAX &&
         ph_jmap_take_base64(text, &bytes) && bytes.len > VIEW_BYTES &&
@@ -82,19 +78,16 @@ bool ph_jmap_parse_logged_state(const char *state, struct ph_change_position *ou
     for (unsigned i = 0; is_state && i < VIEW_BYTES; i++) {
         *out_view |= (uint32_t)bytes.ptr[i] << (8 * i);
     }
-    ph_buf_fini(&bytes);
     return is_state;
 }
 
 int ph_jmap_logged_state(struct ph_jmap_call *call, const char **out_state)
 {
     uint32_t view = 0;
-    int result = ph_jmap_read_position(call);
-    result = result == PH_OK ? read_view(call, &view) : result;
-    if (result == PH_OK) {
-        *out_state = format(call->request->position, view, &call->arena);
-    }
-    return result;
+    PH_TRY(ph_jmap_read_position(call));
+    PH_TRY(read_view(call, &view));
+    *out_state = format(call->request->position, view, &call->arena);
+    return PH_OK;
 }
 
 /* Removes the changes in mailboxes that are not among FOLDERS. */
@@ -128,22 +121,20 @@ int ph_jmap_read_log(struct ph_jmap_call *call, const char *since, size_t max, b
         return ph_jmap_refuse(call, "cannotCalculateChanges",
                               "sinceState is not a valid state for this account");
     }
-    int result = ph_change_log_read(request->jmap->mailboxes, request->owner, &position, max, &call->arena,
-                                    out_page, call->err);
+    const int result = ph_change_log_read(request->jmap->mailboxes, request->owner, &position, max,
+                                          &call->arena, out_page, call->err);
     if (result == PH_ELIMIT) {
         return ph_jmap_refuse(call, "cannotCalculateChanges",
                               "the state is too old, or is not of this account");
     }
-    if (result == PH_OK && !keeps_folders) {
+    PH_TRY(result);
+    if (!keeps_folders) {
         ph_jmap_forget_folders(request);
         if (!out_page->has_more) {
             keep_position(request, &out_page->next);
         }
     }
-    result = result == PH_OK ? read_view(call, &view) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(read_view(call, &view));
     if (view != old_view) {
         return ph_jmap_refuse(call, "cannotCalculateChanges", "the set of shared mailboxes has changed");
     }

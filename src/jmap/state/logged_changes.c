@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/local.h"
 #include "jmap/state/logged.h"
 #include "mailbox/changes/places.h"
 #include "mailbox/email/threads.h"
@@ -161,11 +162,9 @@ static int read_places(struct finding *finding)
     for (size_t i = 0; i < changes->count; i++) {
         ids[i] = changes->list[i].id;
     }
-    const int result = ph_jmap_read_folders(call, &finding->folders);
-    return result == PH_OK
-               ? ph_message_places_read(call->request->jmap->mailboxes, ids, changes->count,
-                                        has_uncertain_change(&finding->page), take_place, finding, call->err)
-               : result;
+    PH_TRY(ph_jmap_read_folders(call, &finding->folders));
+    return ph_message_places_read(call->request->jmap->mailboxes, ids, changes->count,
+                                  has_uncertain_change(&finding->page), take_place, finding, call->err);
 }
 
 /* A message that is also in a mailbox where it has no change was there before, unless it was copied there after this page. */
@@ -204,14 +203,14 @@ static int recognize_copies(struct finding *finding)
 int ph_jmap_find_logged_changes(struct ph_jmap_changes *changes, const char *since)
 {
     struct finding finding = {.changes = changes};
-    int result = ph_jmap_read_log(changes->call, since, changes->max, !changes->is_whole_method,
-                                  &finding.page, &changes->state);
+    const int result = ph_jmap_read_log(changes->call, since, changes->max, !changes->is_whole_method,
+                                        &finding.page, &changes->state);
     changes->has_more = finding.page.has_more;
     changes->is_logged = true;
     if (result != PH_OK || finding.page.count == 0) {
         return result;
     }
     list_messages(&finding);
-    result = read_places(&finding);
-    return result == PH_OK ? recognize_copies(&finding) : result;
+    PH_TRY(read_places(&finding));
+    return recognize_copies(&finding);
 }
