@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list of a user's mailboxes. Messages are counted only for the mailboxes on the requested page. */
 #include "api/search.h"
+#include "base/local.h"
 
 struct page {
     uint64_t to_skip;
@@ -43,18 +44,15 @@ static int add_counts(struct ph_api_call *call, json_t *mailbox)
 
 int ph_api_mailboxes(struct ph_api_call *call)
 {
-    struct page page = {.mailboxes = json_array()};
+    json_auto_t *mailboxes = json_array();
+    struct page page = {.mailboxes = mailboxes};
     json_object_set_new(call->arguments, "names", json_true());
-    int result = ph_api_number(call, PH_API_LIMIT, UINT64_MAX, &page.limit);
-    result = result == PH_OK ? ph_api_number(call, PH_API_OFFSET, 0, &page.to_skip) : result;
-    result = result == PH_OK ? ph_api_run(call, "mailbox list", take_mailbox, &page, NULL) : result;
-    const size_t to_count = ph_api_flag(call, PH_API_COUNTS) ? json_array_size(page.mailboxes) : 0;
-    for (size_t i = 0; result == PH_OK && i < to_count; i++) {
-        result = add_counts(call, json_array_get(page.mailboxes, i));
+    PH_TRY(ph_api_number(call, PH_API_LIMIT, UINT64_MAX, &page.limit));
+    PH_TRY(ph_api_number(call, PH_API_OFFSET, 0, &page.to_skip));
+    PH_TRY(ph_api_run(call, "mailbox list", take_mailbox, &page, NULL));
+    const size_t to_count = ph_api_flag(call, PH_API_COUNTS) ? json_array_size(mailboxes) : 0;
+    for (size_t i = 0; i < to_count; i++) {
+        PH_TRY(add_counts(call, json_array_get(mailboxes, i)));
     }
-    if (result != PH_OK) {
-        json_decref(page.mailboxes);
-        return result;
-    }
-    return ph_api_json(call, PH_HTTP_OK, page.mailboxes);
+    return ph_api_json(call, PH_HTTP_OK, json_incref(mailboxes));
 }

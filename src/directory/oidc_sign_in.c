@@ -162,21 +162,16 @@ int ph_oidc_sign_in_finish(struct ph_oidc *oidc, const struct ph_oidc_callback *
                            struct ph_arena *arena, struct ph_oidc_verdict *out_verdict, struct ph_error *err)
 {
     struct flow flow = {"", "", "", ""};
-    struct ph_jwt jwt = {0};
+    json_auto_t *tokens = NULL;
+    PH_LOCAL(ph_jwt_fini) struct ph_jwt jwt = {0};
     struct ph_oidc_verdict user = {0};
-    json_t *tokens = NULL;
     *out_verdict = user;
-    int result = check_callback(oidc, callback, arena, &flow, err);
-    result =
-        result == PH_OK ? redeem(oidc, &flow, ph_arena_strdup(arena, callback->code), &tokens, err) : result;
-    result = result == PH_OK ? verify(oidc, &flow, tokens, &jwt, err) : result;
-    result = result == PH_OK ? ph_oidc_read_user(oidc, jwt.claims, &user, err) : result;
-    if (result == PH_OK) {
-        *out_verdict = user;
-        out_verdict->subject = ph_arena_bytes(arena, user.subject);
-        out_verdict->name = ph_arena_bytes(arena, user.name);
-    }
-    ph_jwt_fini(&jwt);
-    json_decref(tokens);
-    return result;
+    PH_TRY(check_callback(oidc, callback, arena, &flow, err));
+    PH_TRY(redeem(oidc, &flow, ph_arena_strdup(arena, callback->code), &tokens, err));
+    PH_TRY(verify(oidc, &flow, tokens, &jwt, err));
+    PH_TRY(ph_oidc_read_user(oidc, jwt.claims, &user, err));
+    *out_verdict = user;
+    out_verdict->subject = ph_arena_bytes(arena, user.subject);
+    out_verdict->name = ph_arena_bytes(arena, user.name);
+    return PH_OK;
 }

@@ -190,18 +190,14 @@ static int check_selection(struct ph_account_call *call, struct selection *selec
 
 int ph_account_deleted_restore(struct ph_account_call *call)
 {
-    struct selection selection = {.found_ids = json_array(), .found_mailboxes = json_array()};
-    int result = check_vault(call);
-    result = result == PH_OK ? read_selection(call, &selection) : result;
-    result = result == PH_OK ? check_selection(call, &selection) : result;
-    if (result == PH_OK) {
-        json_t *arguments =
-            json_pack("{s:O, s:O}", "id", selection.found_ids, "origins", selection.found_mailboxes);
-        result = ph_account_run(call, &(struct ph_account_operation){.name = "deleted restore",
-                                                                     .arguments = arguments,
-                                                                     .result = call->answer});
-    }
-    json_decref(selection.found_ids);
-    json_decref(selection.found_mailboxes);
-    return result;
+    json_auto_t *ids = json_array();
+    json_auto_t *mailboxes = json_array();
+    struct selection selection = {.found_ids = ids, .found_mailboxes = mailboxes};
+    PH_TRY(check_vault(call));
+    PH_TRY(read_selection(call, &selection));
+    PH_TRY(check_selection(call, &selection));
+    json_t *arguments = json_pack("{s:O, s:O}", "id", ids, "origins", mailboxes);
+    return ph_account_run(call, &(struct ph_account_operation){.name = "deleted restore",
+                                                               .arguments = arguments,
+                                                               .result = call->answer});
 }

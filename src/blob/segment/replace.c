@@ -144,21 +144,20 @@ static int write_record(const struct replacement *r, struct ph_packed *packed, u
 {
     static const uint8_t zeros[PH_RECORD_ALIGN];
     const struct ph_blob_content frames = {.spool = &packed->frames, .length = packed->frames.size};
-    uint8_t *space = ph_alloc(PH_FRAME_BYTES);
+    PH_LOCAL_HEAP uint8_t *space = ph_alloc(PH_FRAME_BYTES);
     uint64_t offset = r->store->output.end;
     const uint64_t end = offset + length;
-    int result = write_at(r, ph_bytes_of(packed->header, sizeof packed->header), &offset);
-    result = result == PH_OK ? write_at(r, ph_buf_view(&packed->table), &offset) : result;
-    for (uint64_t at = 0; result == PH_OK && at < frames.length; at += PH_FRAME_BYTES) {
+    PH_TRY(write_at(r, ph_bytes_of(packed->header, sizeof packed->header), &offset));
+    PH_TRY(write_at(r, ph_buf_view(&packed->table), &offset));
+    for (uint64_t at = 0; at < frames.length; at += PH_FRAME_BYTES) {
         const size_t len =
             frames.length - at < PH_FRAME_BYTES ? (size_t)(frames.length - at) : PH_FRAME_BYTES;
         struct ph_bytes piece;
-        result = ph_blob_content_view(&frames, at, len, space, &piece, r->err);
-        result = result == PH_OK ? write_at(r, piece, &offset) : result;
+        PH_TRY(ph_blob_content_view(&frames, at, len, space, &piece, r->err));
+        PH_TRY(write_at(r, piece, &offset));
     }
-    free(space);
-    result = result == PH_OK ? write_at(r, ph_bytes_of(zeros, (size_t)(end - offset)), &offset) : result;
-    return result == PH_OK ? ph_segment_sync(r->store->files, r->store->output.file, r->err) : result;
+    PH_TRY(write_at(r, ph_bytes_of(zeros, (size_t)(end - offset)), &offset));
+    return ph_segment_sync(r->store->files, r->store->output.file, r->err);
 }
 
 /* The caller holds the compactor's lock, like that of the next function. */

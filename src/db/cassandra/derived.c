@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "base/local.h"
 #include "base/thread.h"
 #include "db/cassandra/engine.h"
 #include "db/cassandra/schema.h"
@@ -112,32 +113,23 @@ int ph_cassandra_derived_stop(struct ph_cql_session *session, const struct ph_ca
                               struct ph_error *err)
 {
     struct ph_cassandra_keyspace found = *keyspace;
-    struct ph_schema_findings findings;
-    int result = ph_cassandra_schema_verify(session, &found, &findings, err);
-    ph_schema_findings_free(&findings);
-    if (result == PH_OK && found.finalized_us == 0) {
+    PH_LOCAL(ph_schema_findings_free) struct ph_schema_findings findings = {0};
+    PH_TRY(ph_cassandra_schema_verify(session, &found, &findings, err));
+    if (found.finalized_us == 0) {
         return ph_fail(err, PH_EINVALID,
                        "keyspace %s is not finalized: run `posthouse schema finalize` instead", found.name);
     }
-    result = result == PH_OK ? check_unused(session, found.name, err) : result;
+    PH_TRY(check_unused(session, found.name, err));
     /* Until "finalized" is gone, a mailbox without a state could count as indexed. So a new time comes first. */
     const uint64_t now_us = ph_real_us(&ph_clock_system);
-    if (result == PH_OK) {
-        result = ph_cassandra_finalized_put(session, found.name, now_us, found.derived.is_on_demand, err);
+    PH_TRY(ph_cassandra_finalized_put(session, found.name, now_us, found.derived.is_on_demand, err));
+    for (size_t i = sizeof tables / sizeof tables[0]; i-- > 0;) {
+        PH_TRY(truncate_table(session, found.name, tables[i], err));
     }
-    for (size_t i = sizeof tables / sizeof tables[0]; result == PH_OK && i-- > 0;) {
-        result = truncate_table(session, found.name, tables[i], err);
-    }
-    result = result == PH_OK ? truncate_table(session, found.name, "countpages", err) : result;
-    result = result == PH_OK ? ph_cassandra_finalized_put(session, found.name, now_us, true, err) : result;
-    result = result == PH_OK
-                 ? ph_cassandra_setting_put(session, found.name, PH_CASSANDRA_DERIVED_WANTED, NULL, err)
-                 : result;
-    result = result == PH_OK
-                 ? ph_cassandra_setting_put(session, found.name, PH_CASSANDRA_FINALIZED, NULL, err)
-                 : result;
-    if (result == PH_OK) {
-        ph_sleep_ms((PH_CASSANDRA_BRIEF_SECONDS + 1) * 1000); /* until running commands have a row */
-    }
-    return result == PH_OK ? check_unused(session, found.name, err) : result;
+    PH_TRY(truncate_table(session, found.name, "countpages", err));
+    PH_TRY(ph_cassandra_finalized_put(session, found.name, now_us, true, err));
+    PH_TRY(ph_cassandra_setting_put(session, found.name, PH_CASSANDRA_DERIVED_WANTED, NULL, err));
+    PH_TRY(ph_cassandra_setting_put(session, found.name, PH_CASSANDRA_FINALIZED, NULL, err));
+    ph_sleep_ms((PH_CASSANDRA_BRIEF_SECONDS + 1) * 1000); /* until running commands have a row */
+    return check_unused(session, found.name, err);
 }

@@ -24,7 +24,7 @@ struct skipping {
     const char *directory;
     uint64_t age_s;
     struct ph_issued floor;
-    struct ph_arena arena;
+    struct ph_arena *arena;
     struct ph_error *err;
 };
 
@@ -47,7 +47,7 @@ static int exec_on(struct skipping *s, const char *table, const char *sql)
 {
     uint64_t exists = 0;
     const int result = read_number(
-        s->store, ph_arena_printf(&s->arena, "SELECT 1 FROM sqlite_master WHERE name = '%s'", table), &exists,
+        s->store, ph_arena_printf(s->arena, "SELECT 1 FROM sqlite_master WHERE name = '%s'", table), &exists,
         s->err);
     return exists != 0 ? ph_sqlite_exec(s->store, sql, s->err) : result;
 }
@@ -107,12 +107,12 @@ static int pass_counter(struct skipping *s, sqlite3 *old, size_t counter)
 static int pass_store(struct skipping *s, const char *directory)
 {
     /* Even a reader creates these files. The replaced store is left as it was. */
-    const char *side_files[] = {ph_arena_printf(&s->arena, "%s/posthouse.db-wal", directory),
-                                ph_arena_printf(&s->arena, "%s/posthouse.db-shm", directory)};
+    const char *side_files[] = {ph_arena_printf(s->arena, "%s/posthouse.db-wal", directory),
+                                ph_arena_printf(s->arena, "%s/posthouse.db-shm", directory)};
     const bool existed[] = {access(side_files[0], F_OK) == 0, access(side_files[1], F_OK) == 0};
     sqlite3 *old = NULL;
     int result = PH_OK;
-    if (sqlite3_open_v2(ph_arena_printf(&s->arena, "%s/posthouse.db", directory), &old,
+    if (sqlite3_open_v2(ph_arena_printf(s->arena, "%s/posthouse.db", directory), &old,
                         SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL) == SQLITE_OK) {
         for (size_t counter = 0; result == PH_OK && counter < COUNTER_COUNT; counter++) {
             result = pass_counter(s, old, counter);
@@ -145,7 +145,7 @@ static int each_replaced_store(struct skipping *s, int (*each)(struct skipping *
     int result = PH_OK;
     for (int i = 0; i < count; i++) {
         result = result == PH_OK
-                     ? each(s, ph_arena_printf(&s->arena, "%s/%s", s->directory, entries[i]->d_name))
+                     ? each(s, ph_arena_printf(s->arena, "%s/%s", s->directory, entries[i]->d_name))
                      : result;
         free(entries[i]);
     }
@@ -192,7 +192,7 @@ static int raise_counters(struct skipping *s)
 static int renew_progress(struct skipping *s)
 {
     const char *sql = ph_arena_printf(
-        &s->arena,
+        s->arena,
         "DELETE FROM taskprogress WHERE name = '" PH_RESTORED_BACKUP_FAILURE "'; "
         "INSERT OR REPLACE INTO taskprogress (name, position) VALUES ('" PH_RESTORED_MARKER
         "', randomblob(16)); "
@@ -208,7 +208,7 @@ static int read_highest(struct skipping *s, const char *table, const char *colum
 {
     return read_number(
         s->store,
-        ph_arena_printf(&s->arena, "SELECT max(%llu, coalesce(max(%s), 0)) FROM %s WHERE %s <= %llu",
+        ph_arena_printf(s->arena, "SELECT max(%llu, coalesce(max(%s), 0)) FROM %s WHERE %s <= %llu",
                         (unsigned long long)*highest, column, table, column, (unsigned long long)limit),
         highest, s->err);
 }
@@ -224,7 +224,7 @@ static int record_issued(struct skipping *s)
                         issued.modseq + (ORDINARY_ALLOWANCES * ph_restored_modseqs(0)), &issued.modseq));
     PH_TRY(ph_issued_raise(s->directory, issued, s->err));
     const char *sql = ph_arena_printf(
-        &s->arena, "INSERT OR REPLACE INTO taskprogress (name, updated) VALUES ('" ISSUED_ROW "', %llu)",
+        s->arena, "INSERT OR REPLACE INTO taskprogress (name, updated) VALUES ('" ISSUED_ROW "', %llu)",
         (unsigned long long)issued.modseq);
     return exec_on(s, "taskprogress", sql);
 }
@@ -237,24 +237,22 @@ static int skip_numbers(struct ph_sqlite_connection *store, const char *director
     static const char new_expunge_log[] =
         "DELETE FROM expunged; "
         "INSERT INTO expunged (mailboxId, modseq, uids) SELECT mailboxId, nextModseq, '0' FROM modseq";
+    PH_LOCAL_ARENA(arena);
     struct skipping s = {.store = store,
                          .directory = directory,
                          .age_s = age_s,
                          .floor = ph_restored_floor((uint64_t)ph_real_seconds(&ph_clock_system)),
+                         .arena = &arena,
                          .err = err};
-    ph_arena_init(&s.arena, 0);
     ph_issued_read(directory, &s.floor);
-    int result = each_replaced_store(&s, read_floor);
-    result =
-        result == PH_OK ? ph_sqlite_exec(store, "PRAGMA synchronous = FULL; BEGIN IMMEDIATE", err) : result;
-    result = result == PH_OK ? raise_counters(&s) : result;
-    result = result == PH_OK ? renew_progress(&s) : result;
-    result = result == PH_OK ? each_replaced_store(&s, pass_store) : result;
-    result = result == PH_OK ? exec_on(&s, "expunged", new_expunge_log) : result;
-    result = result == PH_OK ? record_issued(&s) : result;
-    result = result == PH_OK ? ph_sqlite_exec(store, "COMMIT", err) : result;
-    ph_arena_fini(&s.arena);
-    return result;
+    PH_TRY(each_replaced_store(&s, read_floor));
+    PH_TRY(ph_sqlite_exec(store, "PRAGMA synchronous = FULL; BEGIN IMMEDIATE", err));
+    PH_TRY(raise_counters(&s));
+    PH_TRY(renew_progress(&s));
+    PH_TRY(each_replaced_store(&s, pass_store));
+    PH_TRY(exec_on(&s, "expunged", new_expunge_log));
+    PH_TRY(record_issued(&s));
+    return ph_sqlite_exec(store, "COMMIT", err);
 }
 
 /* ---- The three ways in which a store goes back ---- */
@@ -302,22 +300,17 @@ int ph_sqlite_skip_if_replaced(struct ph_db *db, const char *directory, struct p
 
 int ph_sqlite_restored(const char *path, const char *directory, uint64_t age_s, struct ph_error *err)
 {
-    struct ph_sqlite_connection store = {0};
-    int result = PH_OK;
+    PH_LOCAL(ph_sqlite_disconnect) struct ph_sqlite_connection store = {0};
     errno = 0;
     if (sqlite3_open_v2(path, &store.handle,
                         SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE,
                         NULL) != SQLITE_OK) {
-        result = ph_sqlite_fail(&store, err, path);
+        return ph_sqlite_fail(&store, err, path);
     }
-    result = result == PH_OK ? ph_sqlite_exec(&store, "BEGIN IMMEDIATE", err) : result;
-    result = result == PH_OK ? ph_sqlite_change_journal_drop(&store, err) : result;
-    result = result == PH_OK ? ph_sqlite_exec(&store, "COMMIT", err) : result;
-    result = result == PH_OK ? skip_numbers(&store, directory, age_s, err) : result;
-    if (result == PH_OK) {
-        /* Into the file itself, which is moved alone. */
-        result = ph_sqlite_exec(&store, "PRAGMA wal_checkpoint(TRUNCATE)", err);
-    }
-    ph_sqlite_disconnect(&store);
-    return result;
+    PH_TRY(ph_sqlite_exec(&store, "BEGIN IMMEDIATE", err));
+    PH_TRY(ph_sqlite_change_journal_drop(&store, err));
+    PH_TRY(ph_sqlite_exec(&store, "COMMIT", err));
+    PH_TRY(skip_numbers(&store, directory, age_s, err));
+    /* Into the file itself, which is moved alone. */
+    return ph_sqlite_exec(&store, "PRAGMA wal_checkpoint(TRUNCATE)", err);
 }

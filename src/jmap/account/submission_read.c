@@ -206,15 +206,15 @@ static int find_results(struct ph_jmap_call *call, struct ph_jmap_results *resul
     json_t *filter = NULL;
     json_t *sort = NULL;
     json_auto_t *objects = NULL;
-    int result = ph_jmap_object(call, "filter", &filter);
-    result = result == PH_OK ? ph_jmap_check_filter(call, filter, check_condition, NULL) : result;
-    result = result == PH_OK ? ph_jmap_array(call, "sort", &sort) : result;
-    result = result == PH_OK ? check_sort(call, sort) : result;
-    result = result == PH_OK ? ph_submission_read_all(call, &objects) : result;
+    PH_TRY(ph_jmap_object(call, "filter", &filter));
+    PH_TRY(ph_jmap_check_filter(call, filter, check_condition, NULL));
+    PH_TRY(ph_jmap_array(call, "sort", &sort));
+    PH_TRY(check_sort(call, sort));
+    PH_TRY(ph_submission_read_all(call, &objects));
 
     struct match *matches = ph_arena_alloc(&call->arena, (json_array_size(objects) + 1) * sizeof *matches);
     size_t count = 0;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(objects); i++) {
+    for (size_t i = 0; i < json_array_size(objects); i++) {
         json_t *object = json_array_get(objects, i);
         matches[count] = (struct match){.object = object, .sort = sort};
         if (ph_jmap_filter_judge(filter, evaluate, object) == PH_JMAP_YES &&
@@ -229,7 +229,7 @@ static int find_results(struct ph_jmap_call *call, struct ph_jmap_results *resul
     }
     results->ids = ids;
     results->count = count;
-    return result;
+    return PH_OK;
 }
 
 int ph_jmap_submission_query(struct ph_jmap_call *call)

@@ -389,12 +389,12 @@ static int read_through_threads(struct page *page, struct ph_jmap_changes *chang
 
 static int answer_query(struct page *page)
 {
-    int result = read_window(page);
-    result = result == PH_OK ? count_omitted(page) : result;
-    result = result == PH_OK ? ph_jmap_query_check_race(page->call, page->state, &page->has_raced) : result;
+    PH_TRY(read_window(page));
+    PH_TRY(count_omitted(page));
+    PH_TRY(ph_jmap_query_check_race(page->call, page->state, &page->has_raced));
     page->found.state = ph_arena_printf(&page->call->arena, "%s%s", page->state,
                                         page->has_raced ? PH_QUERY_RACED_SUFFIX : exact_suffix);
-    return result == PH_OK ? ph_jmap_answer_query(page->call, &page->found) : result;
+    return ph_jmap_answer_query(page->call, &page->found);
 }
 
 /* Without IS_EXACT the client may hold any message that has moved, or lack it. */
@@ -445,13 +445,13 @@ static int list_changes(struct page *page, const struct ph_jmap_changes *changes
 static int answer_changes(struct page *page, const char *since)
 {
     PH_LOCAL(ph_jmap_changes_fini) struct ph_jmap_changes changes = changes_for(page);
-    int result = ph_jmap_email_query_changes_find(&changes, since);
+    PH_TRY(ph_jmap_email_query_changes_find(&changes, since));
     const bool is_exact = (changes.is_logged || ph_jmap_has_log(page->call->request->jmap)) &&
                           strcmp(since + strcspn(since, "~"), exact_suffix) == 0;
-    result = result == PH_OK ? read_through_added(page, &changes, is_exact) : result;
-    result = result == PH_OK ? count_omitted(page) : result;
-    result = result == PH_OK ? settle(page, &changes) : result;
-    return result == PH_OK ? list_changes(page, &changes, is_exact) : result;
+    PH_TRY(read_through_added(page, &changes, is_exact));
+    PH_TRY(count_omitted(page));
+    PH_TRY(settle(page, &changes));
+    return list_changes(page, &changes, is_exact);
 }
 
 /* ---- Filtered pages ---- */

@@ -469,6 +469,27 @@ static int remove_stale(struct settling *s, bool may_wait, struct ph_error *err)
 
 /* ---- Both ---- */
 
+static int settle_items(struct settling *s, bool may_wait, struct ph_error *err)
+{
+    struct ph_db *db = s->mailboxes->db;
+    const size_t count = s->write->count;
+    if (s->is_thorough) { /* Cassandra repairs the local replicas with what it reads */
+        struct ph_message_state *ignored = ph_arena_alloc(&s->arena, count * sizeof *ignored);
+        PH_TRY(ph_store_message_state_get_sure(db, &s->write->mailbox, s->ids, NULL, count, &s->arena,
+                                               ignored, err));
+    }
+    PH_TRY(read_maildrop(s, s->ids, count, s->is_in_maildrop, err));
+    PH_TRY(ph_store_message_state_everywhere(db, s->ids, count, &s->arena, note_row, s, err));
+    PH_TRY(complete_expunges(s, err));
+    PH_TRY(list_rows(s, err));
+    PH_TRY(restore_maildrop(s, err));
+    PH_TRY(remove_twins(s, err));
+    PH_TRY(list_flags(s, may_wait, err));
+    PH_TRY(find_stale(s, err));
+    /* In profile lwt, every read has waited for the other datacenters already. */
+    return remove_stale(s, may_wait || s->mailboxes->caps.has_conditional_copies, err);
+}
+
 int ph_cluster_settle_write(struct ph_mailboxes *mailboxes, struct ph_unfinished *write, bool may_wait,
                             struct ph_error *err)
 {
@@ -482,25 +503,7 @@ int ph_cluster_settle_write(struct ph_mailboxes *mailboxes, struct ph_unfinished
     for (size_t i = 0; i < count; i++) {
         s.ids[i] = write->items[i].id;
     }
-    int result = PH_OK;
-    if (s.is_thorough) { /* Cassandra repairs the local replicas with what it reads */
-        struct ph_message_state *ignored = ph_arena_alloc(&s.arena, count * sizeof *ignored);
-        result = ph_store_message_state_get_sure(mailboxes->db, &write->mailbox, s.ids, NULL, count, &s.arena,
-                                                 ignored, err);
-    }
-    result = result == PH_OK ? read_maildrop(&s, s.ids, count, s.is_in_maildrop, err) : result;
-    result = result == PH_OK
-                 ? ph_store_message_state_everywhere(mailboxes->db, s.ids, count, &s.arena, note_row, &s, err)
-                 : result;
-    result = result == PH_OK ? complete_expunges(&s, err) : result;
-    result = result == PH_OK ? list_rows(&s, err) : result;
-    result = result == PH_OK ? restore_maildrop(&s, err) : result;
-    result = result == PH_OK ? remove_twins(&s, err) : result;
-    result = result == PH_OK ? list_flags(&s, may_wait, err) : result;
-    result = result == PH_OK ? find_stale(&s, err) : result;
-    /* In profile lwt, every read has waited for the other datacenters already. */
-    result =
-        result == PH_OK ? remove_stale(&s, may_wait || mailboxes->caps.has_conditional_copies, err) : result;
+    const int result = settle_items(&s, may_wait, err);
     ph_array_fini(&s.rows);
     ph_array_fini(&s.keyless);
     ph_array_fini(&s.stale);

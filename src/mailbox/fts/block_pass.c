@@ -331,21 +331,18 @@ static bool is_large(const struct pass *pass, const struct ph_text_block_row *ro
 /* Lists the blocks before the messages, so that an entry that another server adds in between is not taken for stale. */
 int ph_block_pass_update(struct ph_block_worker *worker, const struct ph_uuid *mailbox, struct ph_error *err)
 {
-    struct pass pass;
     struct ph_text_block_row *rows;
     size_t count;
+    PH_LOCAL(pass_fini) struct pass pass;
     pass_init(&pass, worker, mailbox);
     pass.keeps = keeps_if_listed;
-    int result =
-        ph_store_text_blocks_list(worker->mailboxes->db, mailbox, false, &pass.arena, &rows, &count, err);
-    result = result == PH_OK ? read_roll(&pass, err) : result;
+    PH_TRY(ph_store_text_blocks_list(worker->mailboxes->db, mailbox, false, &pass.arena, &rows, &count, err));
+    PH_TRY(read_roll(&pass, err));
     const size_t large = move_to_front(&pass, rows, count, is_large);
-    result = result == PH_OK ? filter_blocks(&pass, rows, large, false, err) : result;
-    if (result == PH_OK && large < count) {
-        result = filter_blocks(&pass, rows + large, count - large, count - large > 1, err);
+    PH_TRY(filter_blocks(&pass, rows, large, false, err));
+    if (large < count) {
+        PH_TRY(filter_blocks(&pass, rows + large, count - large, count - large > 1, err));
     }
-    result = result == PH_OK ? add_missing(&pass, err) : result;
-    result = result == PH_OK ? flush(&pass, err) : result;
-    pass_fini(&pass);
-    return result;
+    PH_TRY(add_missing(&pass, err));
+    return flush(&pass, err);
 }

@@ -318,23 +318,23 @@ static int sync_all(struct syncing *s, enum ph_migration_state state)
     ph_plan_init(&plan, &arena);
     ph_store_mailbox_set_by_id(&plan, s->mailbox); /* an interrupted pass may have written only the path */
     ph_checkpoint_put(&plan, &s->mailbox->id, &checkpoint);
-    int result = decode_messages(s);
-    result = result == PH_OK ? ph_migration_flush(m, &plan) : result;
-    if (result == PH_OK && check_name(s, &arena)) {
-        result = sync_messages(s, m->pass->verifies_all || state == PH_MIGRATION_COPYING);
+    PH_TRY(decode_messages(s));
+    PH_TRY(ph_migration_flush(m, &plan));
+    if (check_name(s, &arena)) {
+        PH_TRY(sync_messages(s, m->pass->verifies_all || state == PH_MIGRATION_COPYING));
     }
-    for (size_t i = 0; result == PH_OK && i < PH_MAILBOX_TABLE_COUNT; i++) {
+    for (size_t i = 0; i < PH_MAILBOX_TABLE_COUNT; i++) {
         const struct ph_value *table = &s->snapshot.at[PH_SNAP_TABLES + i];
         if (table->type != PH_VALUE_NULL && i != PH_MAILBOX_TABLE_ACL) { /* see shares.c */
-            result = ph_table_sync(m, &ph_mailbox_tables[i], &s->mailbox->id, 0, table->bytes);
+            PH_TRY(ph_table_sync(m, &ph_mailbox_tables[i], &s->mailbox->id, 0, table->bytes));
         }
     }
     /* The target's logs lack the source's changes, so JMAP states of the source must not be continued from them. */
-    if (result == PH_OK && s->uid_next > 1) {
+    if (s->uid_next > 1) {
         ph_replica_start_expunge_log(m->replica, &s->mailbox->id, s->modseq, &plan);
-        result = ph_db_traits(m->target->db)->is_all_or_nothing ? PH_OK : ph_migration_flush(m, &plan);
+        PH_TRY(ph_db_traits(m->target->db)->is_all_or_nothing ? PH_OK : ph_migration_flush(m, &plan));
     }
-    result = result == PH_OK ? ph_change_log_reset(m->target->mailboxes, s->mailbox->user, m->err) : result;
+    PH_TRY(ph_change_log_reset(m->target->mailboxes, s->mailbox->user, m->err));
     /* Without the digest, the next full comparison lists the mailbox again. */
     if (m->counts->problems + m->pass->unknown_records == flaws && !s->is_incomplete &&
         s->skipped_list.len == 0 && s->surplus.list.count == 0 && digest.len == sizeof checkpoint.digest) {
@@ -342,7 +342,7 @@ static int sync_all(struct syncing *s, enum ph_migration_state state)
     }
     checkpoint.state = PH_MIGRATION_COMPLETE;
     ph_checkpoint_put(&plan, &s->mailbox->id, &checkpoint);
-    return result == PH_OK ? ph_migration_flush(m, &plan) : result;
+    return ph_migration_flush(m, &plan);
 }
 
 int ph_mailbox_sync(struct ph_migration *m, const struct ph_mailbox_row *mailbox)

@@ -86,6 +86,30 @@ static int hold_queue(const struct ph_migration_store *store, struct ph_error *e
     return result;
 }
 
+static int complete_migration(const struct ph_migration_store *store, struct ph_checkpoint checkpoint,
+                              bool holds_queue, bool is_for_cluster, struct ph_error *err)
+{
+    PH_LOCAL_BUF(list, SIZE_MAX);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows mailboxes = {0};
+    PH_LOCAL_ARENA(arena);
+    struct ph_plan plan;
+    const uint64_t begun_us = ph_mono_us(store->clock);
+    uint64_t newest_us = 0;
+    ph_plan_init(&plan, &arena);
+    PH_TRY(ph_settle_drop_removed(store, err));
+    PH_TRY(ph_mailboxes_read(store, false, &list, err));
+    PH_TRY(ph_flat_rows_index(&mailboxes, ph_buf_view(&list), PH_MAILBOX_TYPES, 1, err));
+    PH_TRY(complete_mailbox_rows(store, &mailboxes, &plan, err));
+    PH_TRY(ph_baseline_record(store, checkpoint.digest, &mailboxes, &newest_us, err));
+    PH_TRY(skip_numbers(store, newest_us, is_for_cluster, &plan, err));
+    PH_TRY(ph_settle_return_mail(store, err));
+    PH_TRY(holds_queue ? hold_queue(store, err) : PH_OK);
+    ph_migration_await_settled(store, begun_us);
+    checkpoint.state = PH_MIGRATION_COMPLETE;
+    ph_checkpoint_put(&plan, NULL, &checkpoint);
+    return apply(store, &plan, err);
+}
+
 static int release(const struct ph_migration_store *store, bool holds_queue, bool is_for_cluster,
                    struct ph_error *err)
 {
@@ -94,29 +118,7 @@ static int release(const struct ph_migration_store *store, bool holds_queue, boo
     if (checkpoint.state != PH_MIGRATION_COPYING) {
         return ph_fail(err, PH_ENOTFOUND, "the target has no unfinished migration");
     }
-    PH_LOCAL_BUF(list, SIZE_MAX);
-    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows mailboxes = {0};
-    PH_LOCAL_ARENA(arena);
-    struct ph_plan plan;
-    const uint64_t begun_us = ph_mono_us(store->clock);
-    uint64_t newest_us = 0;
-    ph_plan_init(&plan, &arena);
-    int result = ph_settle_drop_removed(store, err);
-    result = result == PH_OK ? ph_mailboxes_read(store, false, &list, err) : result;
-    result = result == PH_OK ? ph_flat_rows_index(&mailboxes, ph_buf_view(&list), PH_MAILBOX_TYPES, 1, err)
-                             : result;
-    result = result == PH_OK ? complete_mailbox_rows(store, &mailboxes, &plan, err) : result;
-    result =
-        result == PH_OK ? ph_baseline_record(store, checkpoint.digest, &mailboxes, &newest_us, err) : result;
-    result = result == PH_OK ? skip_numbers(store, newest_us, is_for_cluster, &plan, err) : result;
-    result = result == PH_OK ? ph_settle_return_mail(store, err) : result;
-    result = result == PH_OK && holds_queue ? hold_queue(store, err) : result;
-    if (result == PH_OK) {
-        ph_migration_await_settled(store, begun_us);
-        checkpoint.state = PH_MIGRATION_COMPLETE;
-        ph_checkpoint_put(&plan, NULL, &checkpoint);
-        result = apply(store, &plan, err);
-    }
+    const int result = complete_migration(store, checkpoint, holds_queue, is_for_cluster, err);
     /* To the callers, PH_ENOTFOUND means that there was nothing to release. */
     return result == PH_ENOTFOUND ? PH_EUNAVAILABLE : result;
 }
