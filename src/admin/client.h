@@ -7,7 +7,7 @@
 #ifndef PH_ADMIN_CLIENT_H
 #define PH_ADMIN_CLIENT_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 struct ph_admin_client;
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "admin/audit/audit.h"
+#include "admin/operations/run.h"
 #include "base/mem.h"
 
 /* A line holds the ids of PH_IMPORT_CANDIDATES_MAX messages, and stays below the limit of unconsumed input. */

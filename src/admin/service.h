@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The admin socket: operations of admin/operations/operations.h for the command line, over DATA_DIR/admin.sock.
+ * The admin socket: operations of admin/core/operations.h for the command line, over DATA_DIR/admin.sock.
  *
  * Whoever may open the socket (mode 0600, in a directory of mode 0700) and is root or the server's own user may do
  * everything; others are closed without a word.
@@ -22,7 +22,7 @@
 #ifndef PH_ADMIN_SERVICE_H
 #define PH_ADMIN_SERVICE_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "net/conn.h"
 
 struct ph_admin_context {

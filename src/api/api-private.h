@@ -6,7 +6,7 @@
 #ifndef PH_API_API_PRIVATE_H
 #define PH_API_API_PRIVATE_H
 
-#include "admin/operations/declaration.h"
+#include "admin/core/declaration.h"
 #include "api/api.h"
 #include "api/routes.h"
 #include "api/sign_in.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The admin API: the operations of admin/operations/operations.h by HTTP, in JSON. Where Apache James's webadmin has a route for the same
+ * The admin API: the operations of admin/core/operations.h by HTTP, in JSON. Where Apache James's webadmin has a route for the same
  * thing, path, verb and JSON are the same, so that scripts go on working.
  *
  * Nothing is open but the server's bare health: every other request needs a token with the right scope (admin/tokens.h), as
@@ -14,7 +14,7 @@
 #ifndef PH_API_API_H
 #define PH_API_API_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "http/http.h"
 
 /* The route of mirrors. A failure has the name of its error class in the header field PH_API_MIRROR_ERROR. */

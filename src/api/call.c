@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "admin/audit/audit.h"
+#include "admin/operations/run.h"
 #include "api/api-private.h"
 #include "base/mem.h"
 

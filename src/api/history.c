@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The message history: of one user, and as a trace of messages. */
 #include "admin/health/peers.h"
-#include "admin/tasks/tasks.h"
+#include "admin/operations/scheduler/tasks.h"
 #include "api/api-private.h"
 
 /* Keeps the operation from asking other servers. The response names this process, so that a server knows if it asked itself. */

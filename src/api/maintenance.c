@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The maintenance tasks that this store can run. */
+#include "admin/operations/run.h"
 #include "api/api-private.h"
 
 /* Returns whether `task submit` would accept the task, with the flag ARGUMENT unless that is NULL. */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "admin/operations/declaration.h"
+#include "admin/core/declaration.h"
 #include "api/api.h"
 #include "api/routes.h"
 

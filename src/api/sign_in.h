@@ -8,7 +8,7 @@
 #ifndef PH_API_SIGN_IN_H
 #define PH_API_SIGN_IN_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "auth/credential/web_sessions.h"
 #include "http/http.h"
 

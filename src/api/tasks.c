@@ -3,7 +3,7 @@
  * Tasks: what runs, and beginning more of them, by our own words (POST /tasks?task=NAME) or by the paths that James has for
  * the same work.
  */
-#include "admin/tasks/tasks.h"
+#include "admin/operations/scheduler/tasks.h"
 #include "api/api-private.h"
 #include "api/task_james.h"
 #include "base/duration.h"

@@ -7,8 +7,13 @@
 
 #include "app/cli/cli.h"
 #include "app/cli/help/help.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
+#include "app/mirror/promote.h"
 #include "app/server/front.h"
+#include "app/server/server.h"
+#include "app/setup/doctor.h"
+#include "app/setup/key_file.h"
+#include "app/setup/zone_command.h"
 
 static int (*const runners[PH_CLI_KIND_COUNT])(const struct ph_cli_call *call) = {
     [PH_CLI_KIND_IMPORT] = ph_cli_import,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * tasks(id; what was asked for, who does it, how far it is, how it ended): long work that servers do by themselves
- * (admin/tasks/tasks.h). Whoever runs a task writes its row; who cancels one writes canceledFrom alone, so neither undoes what
+ * (admin/operations/scheduler/tasks.h). Whoever runs a task writes its row; who cancels one writes canceledFrom alone, so neither undoes what
  * the other says. On Cassandra all rows are one partition, which is read as a whole: there are to be some hundred.
  */
 #ifndef PH_STORE_TASK_ROW_H

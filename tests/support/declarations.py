@@ -6,7 +6,7 @@ import re
 
 from support.posthouse import ROOT
 
-TABLE = ROOT / "src/admin/operations/table"
+TABLE = ROOT / "src/admin/core/table"
 KEY = re.compile(r'(?:WORD\(|MEMBER\(|OPTION\(\w+, )"([\w-]+)", \w+, ([\w |]+)')
 DEFINITION = re.compile(r"^(?:static |const |struct |\w+ )[^;{}]*\{$.*?^\}(?: (\w+)\[\w*\] = \{.*?\})?;?$", re.MULTILINE | re.DOTALL)
 # These run other operations, which have declarations of their own.
@@ -42,7 +42,7 @@ class Sources:
 
     def __init__(self):
         self.texts, self.public = {}, {}
-        for path in (ROOT / "src/admin/operations").rglob("*.c"):
+        for path in (path for folder in ("core", "operations") for path in (ROOT / "src/admin" / folder).rglob("*.c")):
             for match in DEFINITION.finditer(path.read_text()):
                 name = match[1] or re.search(r"(\w+) ?(?:[(\[{]|=)", match[0])[1]
                 self.texts[path, name] = match[0]

@@ -13,13 +13,17 @@ AREAS = {
     "recipients": ["delivery/expand/*", "account/mapping/*", "smtp/envelope.c"],
     "rights": [
         "mailbox/acl/*", "auth/access.c", "auth/delegated.c", "auth/grant.c", "auth/roles.c", "auth/support*", "account/customers.c",
-        "account/deputies.c", "admin/operations/permission*", "admin/operations/narrowing.c", "admin/operations/redaction.c",
+        "account/deputies.c", "admin/operations/permission*", "admin/core/*rights.c", "admin/core/narrowing.c",
+        "admin/core/redaction.c",
     ],
     "recovery": [
         "blob/segment/damage.c", "blob/segment/recovery.c", "blob/segment/rollback.c", "blob/segment/salvage.c", "db/sqlite/went_back.c",
         "admin/recovery/*", "task/backup/restore.c", "task/backup/unpack.c", "app/cli/restore/*",
     ],
-    "copying": ["migrate/store/*", "task/backup/*", "db/sqlite/copy.c", "app/cli/backup/*", "app/mirror/*"],
+    "copying": [
+        "migrate/store/*", "task/backup/*", "db/sqlite/copy.c", "app/cli/backup/*", "app/mirror/*",
+        "app/server/standby.c", "app/server/mirror_answer.c", "app/server/handover.c", "app/server/successor.c",
+    ],
 }  # fmt: skip
 
 

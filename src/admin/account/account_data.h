@@ -9,7 +9,7 @@
 #define PH_ADMIN_ACCOUNT_DATA_H
 
 #include "account/record_kinds.h"
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 /* A kind of record of an account, or a field of a rule that can name one. */
 struct ph_account_member {

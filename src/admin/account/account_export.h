@@ -8,7 +8,7 @@
 #ifndef PH_ADMIN_ACCOUNT_EXPORT_H
 #define PH_ADMIN_ACCOUNT_EXPORT_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "migrate/export.h"
 
 /* As ph_admin_run; takes over the reference to ARGUMENTS. SINK NULL: nothing but the result is expected. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that the mailbox layer keeps. */
+#include "admin/account/account_items.h"
 #include "admin/account/account_kind-private.h"
-#include "admin/operations/operations-private.h"
-#include "admin/operations/policy/hold.h"
+#include "admin/core/operations-private.h"
 #include "base/array.h"
 #include "db/sending.h"
 #include "mailbox/acl/acl.h"

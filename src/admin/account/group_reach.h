@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_GROUP_REACH_H
 #define PH_ADMIN_GROUP_REACH_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 /*
  * Adds keys to two JSON objects. ADDRESSES gets ADDRESS, and the groups and aliases that lead to it. OWNERS gets the users and

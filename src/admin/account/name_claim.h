@@ -10,7 +10,7 @@
 #ifndef PH_ADMIN_ACCOUNT_NAME_CLAIM_H
 #define PH_ADMIN_ACCOUNT_NAME_CLAIM_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 enum { PH_CLAIM_SECONDS = 30 };
 

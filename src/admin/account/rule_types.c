@@ -6,7 +6,7 @@
 #include "account/directory/directory.h"
 #include "account/identity.h"
 #include "account/user_name.h"
-#include "admin/operations/operations-private.h"
+#include "admin/core/operations-private.h"
 #include "base/array.h"
 #include "base/quantity.h"
 #include "base/text/spelling.h"

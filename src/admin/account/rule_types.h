@@ -8,7 +8,7 @@
 #ifndef PH_ADMIN_RULE_TYPES_H
 #define PH_ADMIN_RULE_TYPES_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "delivery/policy/policy.h"
 
 struct ph_rule_job {

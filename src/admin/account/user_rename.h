@@ -9,7 +9,7 @@
 #ifndef PH_ADMIN_USER_RENAME_H
 #define PH_ADMIN_USER_RENAME_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 /* FROM and TO are canonical, and are looked up in the store only. With KEEPS_OLD_ADDRESS, FROM becomes an alias of TO.
  * Uses the db, accounts, auth, mailboxes and clock of ADMIN. PH_ENOTFOUND: FROM, or the domain of TO, does not exist.

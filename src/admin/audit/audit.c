@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "account/user_name.h"
-#include "admin/operations/operations-private.h"
+#include "admin/core/operations-private.h"
 #include "base/future.h"
 #include "base/json.h"
 #include "base/mem.h"

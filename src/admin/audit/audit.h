@@ -15,7 +15,7 @@
 #ifndef PH_ADMIN_AUDIT_H
 #define PH_ADMIN_AUDIT_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 enum { PH_AUDIT_ACTOR_BYTES = 128 };
 

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "admin/operations/declaration.h"
+#include "admin/core/declaration.h"
 #include "base/json.h"
 
 enum { LIST_ITEMS_MAX = 20, TEXT_BYTES_MAX = 1024 };

@@ -3,7 +3,7 @@
 #include "admin/audit/audit.h"
 
 #include "admin/account/group_reach.h"
-#include "admin/operations/accounts/account_list-private.h"
+#include "admin/core/operations-private.h"
 #include "delivery/expand/queued_names.h"
 #include "queue/queue.h"
 

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "admin/operations/operations-private.h"
+#include "admin/core/operations-private.h"
 #include "base/future.h"
 #include "base/problems.h"
 #include "base/rfc3339.h"

@@ -8,7 +8,7 @@
 #ifndef PH_ADMIN_BACKUP_STATE_H
 #define PH_ADMIN_BACKUP_STATE_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "task/backup/backup.h"
 
 /* Records the outcome of a backup to DIRECTORY. FAILURE is NULL after a success. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Checks of the DNS records of a domain or of the host, and a server's cache of their findings. The application compares the
- * records, because it knows the configuration (app/setup/dns_check.h).
+ * records, because it knows the configuration (app/dns/dns_check.h).
  *
  * The result of a check is an object:
  *   records   each with name, type, purpose, expected, record, found, status, required, problem, impact and remedy
@@ -13,7 +13,7 @@
 #ifndef PH_ADMIN_DNS_WATCH_H
 #define PH_ADMIN_DNS_WATCH_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 enum ph_dns_detail {
     PH_DNS_REQUIRED, /* the records without which mail fails */

@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_ERASURE_STATE_H
 #define PH_ADMIN_ERASURE_STATE_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 /* Times are Unix milliseconds; 0 means never. */
 struct ph_erasure_state {

@@ -10,9 +10,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/core/operations.h"
 #include "admin/health/health-private.h"
 #include "admin/health/held_mail.h"
-#include "admin/operations/operations.h"
 #include "base/jobs.h"
 #include "base/mem.h"
 #include "base/problems.h"

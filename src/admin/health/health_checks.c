@@ -10,11 +10,11 @@
 
 #include "account/directory/directory.h"
 #include "acme/acme.h"
+#include "admin/core/operations.h"
 #include "admin/health/erasure_state.h"
 #include "admin/health/health-private.h"
 #include "admin/health/held_mail.h"
 #include "admin/health/mirrors.h"
-#include "admin/operations/operations.h"
 #include "blob/segment/damage.h"
 #include "blob/segment/unnamed.h"
 #include "db/reserve.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds queued mail that no server sends. In a cluster, a server that sends takes over the lanes of its datacenter. */
+#include "admin/core/operations.h"
 #include "admin/health/health-private.h"
-#include "admin/operations/operations.h"
 #include "base/array.h"
 #include "queue/cassandra/lanes.h"
 

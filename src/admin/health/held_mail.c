@@ -5,7 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "account/holds.h"
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "base/map.h"
 #include "mailbox/hidden.h"
 #include "store/account/usage.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "admin/audit/audit.h"
-#include "admin/operations/operations-private.h"
+#include "admin/core/operations-private.h"
 #include "auth/credential/tokens.h"
 #include "base/array.h"
 #include "base/future.h"

@@ -10,8 +10,8 @@
 #ifndef PH_ADMIN_MIRRORS_H
 #define PH_ADMIN_MIRRORS_H
 
+#include "admin/core/operations.h"
 #include "admin/health/health.h"
-#include "admin/operations/operations.h"
 #include "blob/segment/damage.h"
 
 struct ph_mirrors *ph_mirrors_new(void);

@@ -3,83 +3,17 @@
 
 #include "account/address.h"
 #include "account/domain_settings.h"
-#include "account/domain_tenure.h"
-#include "account/identity.h"
 #include "account/user_name.h"
-#include "admin/operations/accounts/account_list-private.h"
+#include "admin/core/declaration.h"
+#include "admin/core/operations-private.h"
 #include "admin/operations/accounts/address_pattern.h"
-#include "admin/operations/declaration.h"
 #include "admin/operations/permission_limits.h"
 #include "auth/credential/second_factor.h"
 #include "auth/credential/tokens.h"
 #include "auth/roles.h"
 #include "delivery/policy/policy.h"
 
-int ph_admin_check_scopes(const struct ph_grant *grant, const char *operation, struct ph_error *err)
-{
-    const struct ph_op_declaration *declaration = ph_op_declaration(operation);
-    return grant == NULL || (declaration != NULL && (declaration->scopes & grant->scopes) != 0)
-               ? PH_OK
-               : ph_fail(err, PH_EDENIED, "the token's scopes do not allow this request");
-}
-
 /* ---- Domains ---- */
-
-/* Without ACCOUNTS, the time does not matter. */
-bool ph_grant_covers_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text,
-                        uint64_t at_us)
-{
-    struct ph_arena arena;
-    struct ph_bytes domain = {0};
-    if (!ph_grant_is_limited(grant)) {
-        return true;
-    }
-    ph_arena_init(&arena, 0);
-    const bool is_covered = ph_bytes_find(text, 0) == text.len &&
-                            ph_domain_canonical(ph_grant_domain_of(text), &arena, &domain, NULL) == PH_OK &&
-                            ph_grant_covers(grant, domain) &&
-                            (accounts == NULL || at_us >= ph_domain_tenure_start_us(accounts, domain));
-    ph_arena_fini(&arena);
-    return is_covered;
-}
-
-bool ph_grant_covers_text(const struct ph_grant *grant, struct ph_bytes text)
-{
-    return ph_grant_covers_at(grant, NULL, text, 0);
-}
-
-bool ph_grant_covers_user_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes user,
-                             uint64_t at_us)
-{
-    struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
-    struct ph_bytes name = {0};
-    ph_arena_init(&arena, 0);
-    if (ph_grant_is_limited(grant) && ph_address_canonical(user, &arena, &name, NULL) == PH_OK &&
-        ph_identity_is_vacant(states, name)) {
-        struct ph_former_holders former;
-        ph_identity_former(states, name, &arena, &former);
-        at_us = former.until_us < at_us ? former.until_us : at_us;
-    }
-    ph_arena_fini(&arena);
-    return ph_grant_covers_at(grant, accounts, user, at_us);
-}
-
-bool ph_grant_is_foreign(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text)
-{
-    struct ph_error ignored = {0};
-    return !ph_grant_covers_text(grant, text) &&
-           ph_domain_check(accounts, ph_grant_domain_of(text), &ignored) != PH_ENOTFOUND;
-}
-
-bool ph_grant_covers_all(const struct ph_grant *grant, struct ph_bytes domains)
-{
-    bool is_covered = domains.len > 0 || !ph_grant_is_limited(grant);
-    while (is_covered && domains.len > 0) {
-        is_covered = ph_grant_covers(grant, ph_bytes_next_word(&domains));
-    }
-    return is_covered;
-}
 
 /* In a keyspace shared with James, a user's name may lack "@", and then only looks like a domain. */
 static bool covers_name(const struct ph_grant *grant, const char *key, const json_t *value)
@@ -372,21 +306,6 @@ int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *
     result = result == PH_OK ? check_closed(admin, &checked, err) : result;
     result = result == PH_OK ? check_own_factor(admin, &checked, err) : result;
     return result == PH_OK ? check_role(admin, &checked, err) : result;
-}
-
-enum ph_rule_author ph_op_author(const struct ph_admin_request *request)
-{
-    if (ph_grant_is_limited(request->grant)) {
-        return PH_AUTHOR_CUSTOMER;
-    }
-    const bool is_user =
-        request->actor != NULL && ph_bytes_starts(ph_bytes_str(request->actor), PH_BYTES("user:"));
-    return is_user ? PH_AUTHOR_USER : PH_AUTHOR_SITE;
-}
-
-bool ph_op_covers(const struct ph_admin_request *request, struct ph_bytes name)
-{
-    return ph_grant_covers(request->grant, name);
 }
 
 int ph_op_granted_domains(struct ph_operation *op, struct ph_bytes *out_domains)

@@ -8,15 +8,10 @@
 #ifndef PH_ADMIN_OPERATIONS_PERMISSION_H
 #define PH_ADMIN_OPERATIONS_PERMISSION_H
 
-#include "account/authors.h"
-#include "admin/operations/operations.h"
-#include "auth/grant.h"
+#include "admin/core/rights.h"
 
 struct ph_op_declaration;
 
-/* Checks only the scopes, for a request whose arguments are not known yet. Returns PH_OK or PH_EDENIED. */
-int ph_admin_check_scopes(const struct ph_grant *grant, const char *operation,
-                          struct ph_error *err) PH_MUST_USE;
 /* Reports whether a caller with limited domains can use the operation at all. */
 bool ph_op_suits_domains(const struct ph_op_declaration *declaration);
 /* Checks the domains of the names among ARGUMENTS, which may be incomplete. Call it before anything is read for OPERATION. */
@@ -26,27 +21,9 @@ int ph_admin_check_names(const struct ph_grant *grant, const char *operation, co
 int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *request,
                    struct ph_error *err) PH_MUST_USE;
 
-/* Returns whom the caller acts for. */
-enum ph_rule_author ph_op_author(const struct ph_admin_request *request);
-
 /* For mail that a request names by id: returns why GRANT may neither read nor change that of ADDRESS, which it covers, or NULL. */
 const char *ph_admin_mail_refusal(const struct ph_admin *admin, const struct ph_grant *grant,
                                   struct ph_bytes address);
-
-/* For an operation with PH_OP_NARROWS: reports whether the caller may see NAME, a canonical address or domain. */
-bool ph_op_covers(const struct ph_admin_request *request, struct ph_bytes name);
-/* Like ph_grant_covers, for an address or a domain in any spelling. */
-bool ph_grant_covers_text(const struct ph_grant *grant, struct ph_bytes text);
-/* The same for a record of the Unix time AT_US, which must not be from an earlier customer of the domain (account/domain_tenure.h). */
-bool ph_grant_covers_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text,
-                        uint64_t at_us);
-/* The same where USER names an account. An earlier customer's user can also occur in later records, such as those of queued mail. */
-bool ph_grant_covers_user_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes user,
-                             uint64_t at_us);
-/* Reports whether TEXT is an address or a domain of this site that GRANT does not cover. A failed lookup counts as one. */
-bool ph_grant_is_foreign(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text);
-/* Reports whether GRANT covers all of DOMAINS, which have the form of a grant's. */
-bool ph_grant_covers_all(const struct ph_grant *grant, struct ph_bytes domains);
 
 /* Reads the argument "domain", a list of local domains with commas, for a new grant. Empty if it is absent. Blocking: the store. */
 struct ph_operation;

@@ -4,7 +4,7 @@
 #include "account/address.h"
 #include "account/user_name.h"
 #include "admin/account/group_reach.h"
-#include "admin/operations/accounts/account_list-private.h"
+#include "admin/core/operations-private.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/binding.h"

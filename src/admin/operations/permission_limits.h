@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_PERMISSION_LIMITS_H
 #define PH_ADMIN_OPERATIONS_PERMISSION_LIMITS_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 /* The names in REQUEST are in the caller's domains. Returns PH_OK, PH_EDENIED or an error of the store. */
 int ph_admin_check_limits(const struct ph_admin *admin, const struct ph_admin_request *request,

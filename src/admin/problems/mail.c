@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "account/domain_settings.h"
-#include "admin/operations/permission.h"
+#include "admin/core/rights.h"
 #include "admin/problems/mail_ledger.h"
 #include "admin/problems/rows.h"
 #include "admin/problems/survey.h"

@@ -8,7 +8,7 @@
 #ifndef PH_ADMIN_PROBLEMS_ROWS_H
 #define PH_ADMIN_PROBLEMS_ROWS_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 /* Returns the key of this server's row, in ARENA. The embedded store has one row, whichever machine it is on. */
 const char *ph_problem_row_key(const struct ph_admin *admin, const char *hostname, struct ph_arena *arena);

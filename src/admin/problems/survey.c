@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/problems/survey.h"
 
-#include "admin/operations/permission.h"
+#include "admin/core/rights.h"
 #include "admin/problems/watch.h"
 #include "auth/grant.h"
 

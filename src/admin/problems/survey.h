@@ -8,7 +8,7 @@
 #ifndef PH_ADMIN_PROBLEMS_SURVEY_H
 #define PH_ADMIN_PROBLEMS_SURVEY_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/core/operations-private.h"
 #include "base/problems.h"
 
 struct ph_survey {
@@ -53,7 +53,7 @@ void ph_survey_destinations(struct ph_survey *survey);
 void ph_survey_room(struct ph_survey *survey);
 /* The domains that are at or near their user limit or total quota, or whose rename is unfinished. */
 void ph_survey_limits(struct ph_survey *survey);
-/* The journals whose address takes no mail (admin/operations/policy/journal_address.c). */
+/* The journals whose address takes no mail. */
 void ph_survey_journals(struct ph_survey *survey);
 
 #endif

@@ -4,7 +4,7 @@
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
 #include "admin/account/domain_move.h"
-#include "admin/operations/accounts/domain.h"
+#include "admin/core/narrowing.h"
 #include "admin/problems/survey.h"
 #include "mailbox/user/quota_total.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The queued mail that needs attention, counted by domain. Only the oldest messages are read, so that the cost is bounded. */
 #include "account/address.h"
-#include "admin/operations/queue/queue-private.h"
+#include "admin/core/queue_rights.h"
 #include "admin/problems/survey.h"
 #include "auth/credential/tokens.h"
 #include "auth/grant.h"
@@ -75,9 +75,7 @@ static int count_message(const struct ph_queue_message *message, const char *own
     tally->read++;
     if (fault != FAULT_COUNT && domain != NULL) {
         const struct ph_grant grant = {PH_TOKEN_ALL, ph_bytes_str(domain)};
-        const struct ph_op_queue_filter filter = {.grant = &grant,
-                                                  .accounts = tally->survey->op->admin->accounts};
-        domain = ph_op_queue_is_visible(&filter, message) ? domain : NULL;
+        domain = ph_op_queue_is_visible(&grant, tally->survey->op->admin->accounts, message) ? domain : NULL;
     }
     if (fault != FAULT_COUNT && (domain != NULL || tally->survey->is_of_site)) {
         json_t *counts = tally->counts[fault];

@@ -6,7 +6,7 @@
 #include "admin/health/dns_watch.h"
 #include "admin/health/erasure_state.h"
 #include "admin/problems/survey.h"
-#include "admin/tasks/schedule.h"
+#include "admin/tasks/recurring.h"
 #include "admin/tasks/task_share.h"
 #include "base/array.h"
 #include "base/future.h"

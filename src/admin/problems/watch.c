@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "account/domain_tenure.h"
-#include "admin/operations/permission.h"
+#include "admin/core/rights.h"
 #include "admin/problems/mail.h"
 #include "admin/problems/rows.h"
 #include "admin/problems/survey.h"

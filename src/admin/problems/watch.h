@@ -14,7 +14,7 @@
 #ifndef PH_ADMIN_PROBLEMS_WATCH_H
 #define PH_ADMIN_PROBLEMS_WATCH_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "base/problems.h"
 
 struct ph_problem_watch_options {

@@ -7,7 +7,7 @@
 #define PH_ADMIN_RECOVERY_ACCESS_ITEMS_H
 
 #include "account/record_kinds.h"
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "base/array.h"
 
 struct ph_access_item {

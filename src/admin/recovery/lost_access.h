@@ -7,7 +7,7 @@
 #ifndef PH_ADMIN_RECOVERY_LOST_ACCESS_H
 #define PH_ADMIN_RECOVERY_LOST_ACCESS_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 /* Appends the baseline keys of the access that ADMIN's store gives and restricts now. After an error, it appends none. */
 int ph_lost_access_keys(const struct ph_admin *admin, struct ph_buf *keys, struct ph_error *err) PH_MUST_USE;

@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_RECOVERY_PERSON_H
 #define PH_ADMIN_RECOVERY_PERSON_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 /* How a store has an account or a record of another store. */
 enum ph_verdict {

@@ -2,7 +2,6 @@
 /* The steps of a recovery. */
 #include "admin/recovery/recovery.h"
 
-#include "admin/operations/store/store_read.h"
 #include "admin/recovery/recovery-private.h"
 
 static int take_content(void *ctx, struct ph_bytes bytes, struct ph_error *err)
@@ -120,4 +119,15 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
     ph_buf_fini(&run.recovered);
     ph_arena_fini(&arena);
     return result;
+}
+
+struct ph_migration_store ph_admin_migration_store(const struct ph_admin *admin, struct ph_arena *arena)
+{
+    return (struct ph_migration_store){.db = admin->db,
+                                       .blobs = admin->blobs,
+                                       .mailboxes = admin->mailboxes,
+                                       .queue = admin->queue,
+                                       .clock = admin->clock,
+                                       .spool_directory =
+                                           ph_arena_printf(arena, "%s/spool", admin->data_dir)};
 }

@@ -9,6 +9,7 @@
 #define PH_ADMIN_RECOVERY_H
 
 #include "admin/account/account_inventory.h"
+#include "migrate/store/migration.h"
 
 struct ph_recovery {
     const struct ph_admin *old; /* open in this process */
@@ -36,5 +37,8 @@ int ph_recovery_prepare(const struct ph_admin *restored, const struct ph_admin *
 
 /* PH_EINVALID: the old store is not the former primary of the live one. */
 int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err) PH_MUST_USE;
+
+/* Returns the layers of ADMIN that a migration uses. The spool directory is in ARENA. */
+struct ph_migration_store ph_admin_migration_store(const struct ph_admin *admin, struct ph_arena *arena);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports each event of a restore into the live store, and collects them for the result. */
-#include "admin/operations/operations-private.h"
+#include "admin/core/operations-private.h"
 #include "admin/recovery/restore-private.h"
 
 json_t *ph_restore_text(const char *text)

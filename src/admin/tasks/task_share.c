@@ -2,10 +2,10 @@
 /* Everything follows from the rows, so all servers agree and a restart loses nothing. */
 #include "admin/tasks/task_share.h"
 
+#include <jansson.h>
 #include <stdlib.h>
 
 #include "account/customers.h"
-#include "admin/tasks/tasks.h"
 
 struct ph_bytes ph_task_submitter(struct ph_accounts *accounts, struct ph_bytes arguments,
                                   struct ph_arena *arena)

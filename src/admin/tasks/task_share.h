@@ -25,4 +25,7 @@ struct ph_task_turn {
 struct ph_task_turn *ph_task_turns(struct ph_accounts *accounts, const struct ph_task_row *rows,
                                    struct ph_arena *arena, size_t *out_count);
 
+/* The argument that holds the domains of a task's submitter, if those are limited. The task runs with that limit. */
+#define PH_TASK_DOMAINS "within"
+
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a request's body, and runs operations for the signed-in user. */
+#include "admin/operations/run.h"
 #include "api/account/call-private.h"
 #include "base/mem.h"
 

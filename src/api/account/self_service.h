@@ -11,7 +11,7 @@
 #ifndef PH_API_SELF_SERVICE_H
 #define PH_API_SELF_SERVICE_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "autoconfig/settings.h"
 #include "http/http.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Parses the words of a command line into a call, and reports its errors.
+ * Parses the words of a command line into a call.
  */
 #include "app/cli/cli.h"
 
@@ -13,23 +13,12 @@
 #include "app/cli/alias.h"
 #include "app/cli/help/mistake.h"
 #include "app/cli/output/largest.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/arena.h"
 
 static const char SENDMAIL[] = "sendmail";
 
 /* ---- Arguments of a command ---- */
-
-const struct ph_op_argument *ph_cli_option_row(const struct ph_op_declaration *command,
-                                               enum ph_cli_option option)
-{
-    for (size_t i = 0; !ph_cli_is_common(option) && i < command->argument_count; i++) {
-        if (command->arguments[i].option == option) {
-            return &command->arguments[i];
-        }
-    }
-    return NULL;
-}
 
 bool ph_cli_requires(const struct ph_op_declaration *command, enum ph_cli_option option)
 {
@@ -358,48 +347,4 @@ int ph_cli_inner(const struct ph_cli_call *call, struct ph_cli_call *out_inner, 
     out_inner->command = NULL;
     const int result = find_command(out_inner, err);
     return result == PH_OK ? check_call(out_inner, err) : result;
-}
-
-const char *ph_cli_config_path(const struct ph_cli_call *call)
-{
-    return call->values[PH_CLI_CONFIG] == NULL ? PH_CLI_DEFAULT_CONFIG : call->values[PH_CLI_CONFIG];
-}
-
-/* ---- Ends ---- */
-
-int ph_cli_exit_code(int class)
-{
-    switch (class) {
-    case PH_OK: return EX_OK;
-    case PH_EINVALID: return EX_DATAERR;
-    case PH_ENOTFOUND: return EX_NOUSER;
-    case PH_ECONFLICT: return EX_CANTCREAT;
-    case PH_EDENIED: return EX_NOPERM;
-    case PH_ELIMIT: return EX_DATAERR;
-    case PH_EOVERQUOTA:
-    case PH_EFULL:
-    case PH_EBUSY:
-    case PH_EUNKNOWN_OUTCOME: return EX_TEMPFAIL;
-    case PH_EUNAVAILABLE: return EX_UNAVAILABLE;
-    case PH_ECORRUPT: return EX_IOERR;
-    default: return EX_SOFTWARE;
-    }
-}
-
-int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err)
-{
-    if (ph_cli_has(call, PH_CLI_JSON)) {
-        /* A text may quote octets that are no UTF-8, which JSON cannot hold. */
-        json_t *text = json_string(err->text);
-        json_t *error = json_pack("{s:{s:s, s:o}}", "error", "class", ph_error_name(err->code), "text",
-                                  text == NULL ? json_string(ph_error_name(err->code)) : text);
-        char *line = json_dumps(error, JSON_COMPACT);
-        fprintf(stderr, "%s\n", line);
-        free(line);
-        json_decref(error);
-    } else {
-        ph_terminal_printf(stderr, "posthouse: %s\n",
-                           err->text[0] == '\0' ? ph_error_name(err->code) : err->text);
-    }
-    return ph_cli_exit_code(err->code);
 }

@@ -2,7 +2,7 @@
 /*
  * The command line: `posthouse [OPTION]... COMMAND [OPTION]... [ARGUMENT]...`.
  *
- * One table (admin/operations/declaration.h) has every command with its arguments and help. It is read by the parser, by --help, and by
+ * One table (admin/core/declaration.h) has every command with its arguments and help. It is read by the parser, by --help, and by
  * those who write the man page and the shell completions. An option may stand before or behind the command.
  *
  * Exit codes are those of sysexits.h: 0 done; 64 wrong usage; 65 wrong input; 67 no such user (or other name); 69 a
@@ -11,48 +11,13 @@
 #ifndef PH_APP_CLI_H
 #define PH_APP_CLI_H
 
-#include <stdio.h>
-
-#include "admin/operations/declaration.h"
-#include "base/bytes.h"
-#include "base/error.h"
-
-enum { PH_CLI_WORDS_MAX = 4096, PH_CLI_OVERRIDES_MAX = 64, PH_CLI_NAMES_MAX = 1024 };
-
-struct ph_cli_call {
-    const struct ph_op_declaration *command;
-    const char *words[PH_CLI_WORDS_MAX]; /* its arguments */
-    size_t word_count;
-    bool options[PH_CLI_OPTION_COUNT]; /* given */
-    bool is_repeated[PH_CLI_OPTION_COUNT];
-    const char *values[PH_CLI_OPTION_COUNT]; /* the last given, NULL without */
-    const char *overrides[PH_CLI_OVERRIDES_MAX];
-    size_t override_count;
-    struct {
-        enum ph_cli_option option;
-        const char *value;
-    } names[PH_CLI_NAMES_MAX]; /* every --domain and --user, in order */
-    size_t name_count;
-};
-
-static inline bool ph_cli_has(const struct ph_cli_call *call, enum ph_cli_option option)
-{
-    return call->options[option];
-}
-
-static inline bool ph_cli_creates_store(const struct ph_cli_call *call)
-{
-    return call->command->creates_store && !ph_cli_has(call, PH_CLI_DRY_RUN);
-}
+#include "app/command/call.h"
 
 struct ph_arena;
 /* Returns all values of OPTION, which is --domain or --user, in ARENA. Each value is split at commas. PH_EINVALID: a name is empty. */
 int ph_cli_names(const struct ph_cli_call *call, enum ph_cli_option option, struct ph_arena *arena,
                  const char *const **out_names, size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
-/* Returns the row of OPTION if it is one of COMMAND's own options, or else NULL. */
-const struct ph_op_argument *ph_cli_option_row(const struct ph_op_declaration *command,
-                                               enum ph_cli_option option);
 /* Reports whether COMMAND, which may be NULL, needs OPTION. */
 bool ph_cli_requires(const struct ph_op_declaration *command, enum ph_cli_option option);
 /* Returns the words that COMMAND takes, as the help shows them: "USER [NAME]", "USER ID...". */
@@ -73,16 +38,6 @@ int ph_cli_parse(int argc, char **argv, struct ph_cli_call *out_call, struct ph_
 int ph_cli_inner(const struct ph_cli_call *call, struct ph_cli_call *out_inner,
                  struct ph_error *err) PH_MUST_USE;
 
-/* The exit code for an error class. */
-int ph_cli_exit_code(int class);
-/* Prints on standard error what failed (as JSON where that was asked for) and returns the exit code. */
-int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err);
-
-#define PH_CLI_DEFAULT_CONFIG "/etc/posthouse/posthouse.yaml"
-
-/* Where the configuration is: --config, else the default. */
-const char *ph_cli_config_path(const struct ph_cli_call *call);
-
 struct ph_config;
 struct json_t;
 /* Puts the words and options of CALL into OBJECT, as its operation takes them. */
@@ -99,11 +54,8 @@ int ph_cli_user_export(const struct ph_cli_call *call);
 int ph_cli_alias_import(const struct ph_cli_call *call);
 int ph_cli_apply(const struct ph_cli_call *call);
 int ph_cli_dump(const struct ph_cli_call *call);
-int ph_cli_serve(const struct ph_cli_call *call);
-int ph_cli_mirror_promote(const struct ph_cli_call *call);
 int ph_cli_check_config(const struct ph_cli_call *call);
 int ph_cli_init(const struct ph_cli_call *call);
-int ph_cli_key_generate(const struct ph_cli_call *call);
 int ph_cli_version(const struct ph_cli_call *call);
 int ph_cli_mirror_recover(const struct ph_cli_call *call);
 int ph_cli_backup(const struct ph_cli_call *call);
@@ -113,10 +65,8 @@ int ph_cli_store_migrate(const struct ph_cli_call *call);
 int ph_cli_schema(const struct ph_cli_call *call);
 int ph_cli_task(const struct ph_cli_call *call);
 int ph_cli_check(const struct ph_cli_call *call);
-int ph_cli_dns(const struct ph_cli_call *call);
 int ph_cli_domain_add(const struct ph_cli_call *call);
 int ph_cli_detailed_list(const struct ph_cli_call *call);
-int ph_cli_doctor(const struct ph_cli_call *call);
 int ph_cli_sendmail(const struct ph_cli_call *call);
 
 #endif

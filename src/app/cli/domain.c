@@ -2,11 +2,12 @@
 /* `domain add`, whose output depends on the compatibility level. */
 #include <sysexits.h>
 
-#include "app/cli/ask.h"
 #include "app/cli/cli.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
 #include "app/config/client_setup.h"
-#include "app/setup/zone.h"
+#include "app/dns/zone.h"
+#include "app/setup/zone_command.h"
+#include "app/storage/ask.h"
 
 static void print_records(const struct ph_cli_call *call, const struct ph_config *config,
                           const json_t *domain, const char *digest, json_t *answer)

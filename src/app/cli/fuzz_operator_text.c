@@ -2,8 +2,8 @@
 /* Reads any bytes as a quantity, as a mistyped name, and as text for a terminal. */
 #include <stdlib.h>
 
-#include "app/cli/help/suggestion.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
+#include "app/config/suggestion.h"
 #include "base/quantity.h"
 #include "base/utf8.h"
 

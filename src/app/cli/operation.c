@@ -4,31 +4,24 @@
  * lock held.
  */
 #include <errno.h>
-#include <grp.h>
 #include <poll.h>
 #include <pwd.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "admin/audit/audit.h"
-#include "admin/client.h"
-#include "app/cli/ask.h"
-#include "app/cli/backup/backup.h"
 #include "app/cli/cli.h"
-#include "app/cli/input.h"
 #include "app/cli/output/output.h"
 #include "app/cli/output/output_overview.h"
 #include "app/cli/output/preview.h"
-#include "app/cli/output/terminal.h"
-#include "app/config/check_config.h"
-#include "app/storage/layers.h"
+#include "app/command/check_config.h"
+#include "app/command/input.h"
+#include "app/command/terminal.h"
+#include "app/storage/ask.h"
 #include "base/mem.h"
-#include "base/thread.h"
 
-enum { MEMORY_BYTES = 1 << 20, LOCK_PATIENCE_MS = 10000, LOCK_PAUSE_MS = 50, END_PATIENCE_MS = 60000 };
+enum { MEMORY_BYTES = 1 << 20, END_PATIENCE_MS = 60000 };
 
 /* ---- Arguments ---- */
 
@@ -135,110 +128,6 @@ int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config 
     const bool needs_sender = command->content == PH_CLI_CONTENT_MESSAGE &&
                               !ph_cli_has(call, PH_CLI_SENDER) && ph_op_argument(command, "sender") != NULL;
     return result == PH_OK && needs_sender ? put_own_sender(config, object, err) : result;
-}
-
-/* ---- Here ---- */
-
-/* Files that root makes in a data directory of somebody else's could not be read by the server: so root becomes its
- * owner. */
-int ph_become_owner(const char *data_dir, struct ph_error *err)
-{
-    struct stat info;
-    if (geteuid() != 0 || stat(data_dir, &info) != 0 || info.st_uid == 0) {
-        return PH_OK;
-    }
-    if (setgroups(0, NULL) != 0 || setgid(info.st_gid) != 0 || setuid(info.st_uid) != 0) {
-        return ph_fail_errno(err, PH_EDENIED, errno, "cannot switch to the owner of %s", data_dir);
-    }
-    return PH_OK;
-}
-
-static int run_here(const struct ph_config *config, const struct ph_admin_request *request,
-                    const struct ph_admin_sink *sink, bool *out_is_locked, json_t **out_result,
-                    struct ph_error *err)
-{
-    char actor[PH_AUDIT_ACTOR_BYTES];
-    ph_audit_unix_actor(actor); /* before root becomes the owner */
-    struct ph_admin_request named = *request;
-    named.actor = actor;
-    int result = ph_become_owner(config->root->data_dir, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    struct ph_log log;
-    ph_layers_log(config, &log);
-    if (log.level < PH_LOG_WARNING) {
-        log.level = PH_LOG_WARNING;
-    }
-    struct ph_layers layers;
-    result = ph_layers_open(&layers, config, &log, true, err);
-    *out_is_locked = result == PH_EBUSY;
-    if (result == PH_OK) {
-        struct ph_admin admin = ph_layers_admin(&layers);
-        result = ph_admin_run(&admin, &named, sink, out_result, err);
-        ph_layers_close(&layers);
-    }
-    return result;
-}
-
-/* The operation reports that no server is running. Monitoring reads that result, so a missing store is a warning in it. */
-static int run_without_store(const struct ph_config *config, const struct ph_admin_request *request,
-                             const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
-{
-    struct ph_admin admin = {.clock = &ph_clock_system,
-                             .engine = ph_layers_engine(config),
-                             .data_dir = config->root->data_dir,
-                             .version = PH_VERSION};
-    struct ph_error missing = {0};
-    const int result = ph_admin_run(&admin, request, sink, out_result, err);
-    if (result == PH_OK && ph_layers_require_store(config, &missing) != PH_OK) {
-        json_object_set_new(*out_result, "warning", json_string(missing.text));
-    }
-    return result;
-}
-
-/* ---- There or here ---- */
-
-static int run_once(const struct ph_config *config, const char *socket_path,
-                    const struct ph_admin_request *request, const struct ph_admin_sink *sink,
-                    enum ph_ask_store store, bool *out_is_early, json_t **out_result, struct ph_error *err)
-{
-    struct ph_admin_client *client = NULL;
-    *out_is_early = false;
-    int result = ph_admin_connect(socket_path, &client, err);
-    if (result == PH_OK) {
-        result = ph_admin_ask(client, request, sink, out_result, err);
-        *out_is_early = result != PH_OK && !ph_admin_was_heard(client);
-        ph_admin_disconnect(&client);
-        return result;
-    }
-    if (result != PH_ENOTFOUND) {
-        return result;
-    }
-    if (store == PH_ASK_NO_STORE) {
-        return run_without_store(config, request, sink, out_result, err);
-    }
-    result = store == PH_ASK_ANY_STORE ? PH_OK : ph_layers_require_store(config, err);
-    return result == PH_OK ? run_here(config, request, sink, out_is_early, out_result, err) : result;
-}
-
-int ph_ask(const struct ph_config *config, const struct ph_admin_request *request,
-           const struct ph_admin_sink *sink, enum ph_ask_store store, json_t **out_result,
-           struct ph_error *err)
-{
-    char *socket_path = ph_layers_path(config, "admin.sock");
-    bool is_early = false;
-    int result = PH_OK;
-    for (unsigned waited_ms = 0;; waited_ms += LOCK_PAUSE_MS) {
-        result = run_once(config, socket_path, request, sink, store, &is_early, out_result, err);
-        if (!is_early || waited_ms >= LOCK_PATIENCE_MS) {
-            break;
-        }
-        /* A server that starts or stops, or another command: one is reachable soon, the others are done soon. */
-        ph_sleep_ms(LOCK_PAUSE_MS);
-    }
-    free(socket_path);
-    return result;
 }
 
 /* A server that answers that it ends now has its store to close. */

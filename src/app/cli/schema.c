@@ -8,10 +8,10 @@
 
 #include <jansson.h>
 
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
-#include "app/cli/output/terminal.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
+#include "app/storage/channel.h"
 #include "app/storage/encryption.h"
 #include "app/storage/schema.h"
 #include "db/cassandra/cql.h"

@@ -3,12 +3,12 @@
  * A SQLite store that a command opens in addition to the configured one: an unpacked backup, or a copy.
  *
  * It has no LDAP, text index, sending, vault, history or audit log of its own, so only the command changes it. Root acts as the
- * owner of the directory (app/cli/channel.h). Threads: one.
+ * owner of the directory (app/storage/channel.h). Threads: one.
  */
 #ifndef PH_APP_CLI_SIDE_STORE_H
 #define PH_APP_CLI_SIDE_STORE_H
 
-#include "app/cli/channel.h"
+#include "app/storage/channel.h"
 
 /* Must not move while it is open. */
 struct ph_side_store {

@@ -9,13 +9,13 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
 #include "app/cli/output/output.h"
 #include "app/cli/output/preview.h"
 #include "app/cli/output/progress.h"
-#include "app/cli/output/terminal.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
+#include "app/storage/channel.h"
 #include "base/json.h"
 
 static const json_t *information_of(const json_t *task)

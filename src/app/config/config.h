@@ -20,6 +20,8 @@
  */
 enum { PH_CONFIG_LEVEL_NEWEST = 3 };
 
+#define PH_CLI_DEFAULT_CONFIG "/etc/posthouse/posthouse.yaml"
+
 #define PH_CONFIG_CHOICES_log_format(X) X(PH_CONFIG_LOG_KV, "kv") X(PH_CONFIG_LOG_JSON, "json")
 #define PH_CONFIG_CHOICES_log_level(X)  \
     X(PH_CONFIG_LOG_DEBUG, "debug")     \

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "app/cli/cli.h"
+#include "app/config/config.h"
 #include "base/mem.h"
 
 bool ph_sendmail_socket_is_enabled(const struct ph_config *config)

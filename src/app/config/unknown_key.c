@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "app/cli/help/suggestion.h"
+#include "app/config/suggestion.h"
 
 /* Offers the keys of SECTION, each after PREFIX. With IS_DEEP, also those of its sections, apart from lists. */
 static void offer_keys(struct ph_suggestion *suggestion, const struct ph_config_section *section,

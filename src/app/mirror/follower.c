@@ -10,6 +10,7 @@
 #include "account/user_move.h"
 #include "admin/health/erasure_state.h"
 #include "admin/health/mirrors.h"
+#include "admin/operations/run.h"
 #include "app/mirror/healer.h"
 #include "app/mirror/pass.h"
 #include "app/mirror/site.h"

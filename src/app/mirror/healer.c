@@ -7,6 +7,7 @@
 
 #include "admin/health/mirrors.h"
 #include "admin/operations/store/store_read.h"
+#include "admin/recovery/recovery.h"
 #include "app/mirror/offers.h"
 #include "base/mem.h"
 #include "base/periodic.h"

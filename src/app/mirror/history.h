@@ -6,7 +6,7 @@
 #ifndef PH_APP_MIRROR_HISTORY_H
 #define PH_APP_MIRROR_HISTORY_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "app/mirror/link.h"
 
 /* On the primary: answer PH_MIRROR_HISTORY_LIST and PH_MIRROR_HISTORY. */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "app/cli/transfer/remote.h"
+#include "app/command/call.h"
 #include "app/mirror/site.h"
 #include "app/storage/layers.h"
 #include "app/storage/site_files-private.h"

@@ -3,7 +3,7 @@
 #ifndef PH_APP_MIRROR_INSTALL_H
 #define PH_APP_MIRROR_INSTALL_H
 
-#include "app/cli/channel.h"
+#include "app/storage/channel.h"
 
 /* Unpacks all files below DATA_DIR/primary-files, and installs those that CONFIG names and this machine lacks. Sets the members
  * files_directory, installed and different of RESULT, and appends to its list "warnings". CHANNEL has the store open. */

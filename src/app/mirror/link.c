@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "api/api.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/mem.h"
 #include "base/text/small_file.h"
 #include "http/client.h"

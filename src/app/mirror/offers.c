@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "admin/health/mirrors.h"
+#include "admin/operations/run.h"
 #include "base/mem.h"
 
 enum { MEMORY_BYTES = 1 << 20 };

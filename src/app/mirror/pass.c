@@ -8,6 +8,7 @@
 #include "admin/audit/audit.h"
 #include "admin/health/mirrors.h"
 #include "admin/operations/store/store_read.h"
+#include "admin/recovery/recovery.h"
 #include "app/mirror/history.h"
 
 enum { HISTORY_LIST_BYTES_MAX = 1 << 20 };

@@ -3,7 +3,7 @@
 #ifndef PH_APP_MIRROR_PASS_H
 #define PH_APP_MIRROR_PASS_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "app/mirror/link.h"
 
 struct ph_mirror_pass {

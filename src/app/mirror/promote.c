@@ -16,14 +16,15 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "admin/account/copy_release.h"
 #include "admin/audit/audit.h"
 #include "admin/health/mirrors.h"
-#include "app/cli/output/terminal.h"
-#include "app/cli/transfer/remote.h"
-#include "app/config/check_config.h"
+#include "admin/recovery/copy_release.h"
+#include "app/command/call.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
 #include "app/mirror/install.h"
 #include "app/mirror/pass.h"
+#include "app/mirror/promote.h"
 #include "app/mirror/site.h"
 #include "app/mirror/verify.h"
 #include "app/storage/layers.h"

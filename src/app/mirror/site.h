@@ -3,7 +3,7 @@
 #ifndef PH_APP_MIRROR_SITE_H
 #define PH_APP_MIRROR_SITE_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "app/mirror/link.h"
 
 /* ---- On the primary ---- */

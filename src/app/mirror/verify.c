@@ -2,8 +2,8 @@
 /* Blob ids ascend, so the content that arrives after an early verification is that with higher ids. */
 #include "app/mirror/verify.h"
 
-#include "app/cli/cli.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/call.h"
+#include "app/command/terminal.h"
 #include "app/mirror/healer.h"
 #include "base/json.h"
 #include "base/plural.h"

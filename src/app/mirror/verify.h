@@ -8,8 +8,8 @@
 #ifndef PH_APP_MIRROR_VERIFY_H
 #define PH_APP_MIRROR_VERIFY_H
 
-#include "app/cli/channel.h"
 #include "app/mirror/link.h"
+#include "app/storage/channel.h"
 
 /* Implements --wait: reads all content while the primary still serves, and then waits for its handover. *OUT_VERIFIED is the last
  * blob that was read. Without that option it does nothing. */

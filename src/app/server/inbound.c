@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
+#include "app/config/router.h"
 #include "app/config/sender_auth.h"
-#include "app/server/router.h"
 #include "base/mem.h"
 #include "dns/answer_cache.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "app/server/router.h"
+#include "app/config/router.h"
 #include "app/server/sandbox.h"
 #include "delivery/outgoing/sending.h"
 

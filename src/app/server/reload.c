@@ -5,7 +5,7 @@
  *
  * Everything is read and checked before anything is applied, so a failed reload changes nothing.
  */
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
 #include "app/config/client_setup.h"
 #include "app/server/notify.h"
 #include "app/server/server.h"

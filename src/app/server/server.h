@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * `posthouse serve`: from a configuration to a running server, and back. `posthouse mirror` and `mirror handover` are the same
- * process with fewer parts (app/mirror/process.h).
+ * process with fewer parts (app/server/standby.h).
  *
  * Start: log, limits, the layers of the store, certificates, the pool, its listeners, the admin socket; then one
  * event=listening for each listener, event=ready, and READY=1. Stop: sessions end, then the layers in reverse. A
@@ -13,13 +13,12 @@
 #include <pthread.h>
 
 #include "admin/health/health.h"
+#include "admin/operations/scheduler/schedule.h"
+#include "admin/operations/scheduler/tasks.h"
 #include "admin/service.h"
-#include "admin/tasks/schedule.h"
-#include "admin/tasks/tasks.h"
-#include "app/cli/cli.h"
+#include "app/command/call.h"
 #include "app/config/client_cas.h"
 #include "app/config/config.h"
-#include "app/mirror/process.h"
 #include "app/server/account_watch.h"
 #include "app/server/certificates.h"
 #include "app/server/front.h"
@@ -33,6 +32,7 @@
 #include "app/server/sendmail_spool.h"
 #include "app/server/session_watch.h"
 #include "app/server/signals.h"
+#include "app/server/standby.h"
 #include "app/storage/layers.h"
 #include "imap/imap.h"
 #include "managesieve/managesieve.h"
@@ -112,5 +112,8 @@ int ph_server_check_profile(const struct ph_server *server, enum ph_config_cassa
                             struct ph_error *err) PH_MUST_USE;
 /* Every second (profile_change.c). Where a stop is waiting it may return with the layers closed. */
 void ph_server_follow_profile(struct ph_server *server);
+
+/* Runs `posthouse serve`, `mirror` and `mirror handover`. Returns an exit code. */
+int ph_cli_serve(const struct ph_cli_call *call);
 
 #endif

@@ -6,7 +6,7 @@
 #ifndef PH_APP_SERVER_SESSION_WATCH_H
 #define PH_APP_SERVER_SESSION_WATCH_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 struct ph_session_watch;
 

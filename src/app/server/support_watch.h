@@ -6,7 +6,7 @@
 #ifndef PH_APP_SUPPORT_WATCH_H
 #define PH_APP_SUPPORT_WATCH_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 
 struct ph_support_watch;
 

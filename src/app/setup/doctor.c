@@ -11,8 +11,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "app/dns/zone.h"
 #include "app/server/sandbox.h"
-#include "app/setup/zone.h"
 #include "base/mem.h"
 
 enum { TEXT_MAX = 1024 };

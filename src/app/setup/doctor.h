@@ -13,7 +13,7 @@
 
 #include <jansson.h>
 
-#include "app/cli/cli.h"
+#include "app/command/call.h"
 #include "app/config/config.h"
 
 struct ph_doctor {
@@ -65,5 +65,8 @@ int ph_doctor_domain(struct ph_doctor *doctor, const char *name, struct ph_error
 
 /* Prints the findings for a terminal: problems first, and a finding that many domains share only once (doctor_summary.c). */
 void ph_doctor_print_summary(const struct ph_doctor *doctor, FILE *out);
+
+/* Runs `posthouse doctor`. Returns an exit code. */
+int ph_cli_doctor(const struct ph_cli_call *call);
 
 #endif

@@ -6,7 +6,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
 #include "app/config/client_cas.h"
 #include "app/config/client_setup.h"
 #include "app/config/tls_settings.h"

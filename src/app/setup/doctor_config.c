@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 
 #include "app/config/client_setup.h"
-#include "app/config/route_warnings.h"
 #include "app/setup/doctor.h"
+#include "app/storage/route_warnings.h"
 #include "net/address.h"
 
 typedef const struct ph_config_root root_t;

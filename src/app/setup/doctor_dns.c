@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs the DNS checks (app/setup/dns_check.h) for `doctor`, with a resolver like the server's. */
+/* Runs the DNS checks (app/dns/dns_check.h) for `doctor`, with a resolver like the server's. */
+#include "app/config/router.h"
 #include "app/config/sender_auth.h"
-#include "app/server/router.h"
-#include "app/setup/dns_check.h"
+#include "app/dns/dns_check.h"
+#include "app/dns/zone.h"
 #include "app/setup/doctor_resolver.h"
-#include "app/setup/zone.h"
+#include "app/setup/zone_command.h"
 #include "app/storage/layers.h"
 
 enum { DOMAINS_MAX = 100 };

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 
 enum { EXAMPLES_MAX = 3, EXAMPLE_BYTES = 76 };
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "app/server/router.h"
+#include "app/config/router.h"
 #include "app/setup/doctor_resolver.h"
 #include "base/wait.h"
 #include "dns/dns.h"

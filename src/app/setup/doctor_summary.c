@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The output of `doctor` on a terminal. Findings of several domains are alike if they have the same state and impact. */
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
+#include "app/dns/zone.h"
 #include "app/setup/doctor.h"
-#include "app/setup/zone.h"
 
 enum { NAMED_DOMAINS_MAX = 3 };
 

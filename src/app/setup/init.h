@@ -12,7 +12,7 @@
 
 #include <sys/types.h>
 
-#include "app/cli/cli.h"
+#include "app/command/call.h"
 #include "base/buf.h"
 
 /* Whom the Debian package makes, and the unit runs as. */
@@ -48,7 +48,7 @@ struct ph_init_service_info {
 };
 extern const struct ph_init_service_info ph_init_services[PH_INIT_SERVICE_COUNT];
 
-enum { PH_INIT_NO_PORT = -1, PH_INIT_ADDRESSES_MAX = 16, PH_INIT_TEXT_MAX = 65536, PH_INIT_DIGEST_TEXT = 65 };
+enum { PH_INIT_NO_PORT = -1, PH_INIT_ADDRESSES_MAX = 16, PH_INIT_TEXT_MAX = 65536 };
 
 struct ph_init_plan {
     const char *config_path;
@@ -93,13 +93,5 @@ int ph_init_directories(const char *path, struct ph_error *err) PH_MUST_USE;
  * (init_certificate.c). Where both files exist they stay as they are: *OUT_IS_NEW. */
 int ph_init_make_certificate(const struct ph_init_plan *plan, bool *out_is_new,
                              struct ph_error *err) PH_MUST_USE;
-/* SHA-256 of the public key in the file, in hex, as TLSA 3 1 1 has it (RFC 6698). */
-int ph_init_key_digest(const char *certificate_path, char out_hex[PH_INIT_DIGEST_TEXT],
-                       struct ph_error *err) PH_MUST_USE;
-
-/* Calls EACH with "A" or "AAAA" for every public address on which a listener serves mail or its users (init_dns.c). */
-struct ph_config_root;
-void ph_init_public_addresses(const struct ph_config_root *root,
-                              void (*each)(void *ctx, const char *type, const char *address), void *ctx);
 
 #endif

@@ -88,16 +88,3 @@ int ph_init_make_certificate(const struct ph_init_plan *plan, bool *out_is_new, 
     free(directory);
     return result;
 }
-
-int ph_init_key_digest(const char *certificate_path, char out_hex[PH_INIT_DIGEST_TEXT], struct ph_error *err)
-{
-    FILE *file = fopen(certificate_path, "re");
-    if (file == NULL) {
-        return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "%.160s", certificate_path);
-    }
-    X509 *certificate = PEM_read_X509(file, NULL, NULL, NULL);
-    fclose(file);
-    const bool is_done = certificate != NULL && ph_x509_public_digest(X509_get0_pubkey(certificate), out_hex);
-    X509_free(certificate);
-    return is_done ? PH_OK : fail_openssl(err, certificate_path);
-}

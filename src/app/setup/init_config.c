@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
 #include "app/config/kind.h"
 #include "app/setup/init.h"
 #include "base/mem.h"

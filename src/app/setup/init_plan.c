@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "app/cli/input.h"
+#include "app/command/input.h"
 #include "app/config/kind.h"
 #include "app/setup/init.h"
 #include "base/mem.h"

@@ -11,7 +11,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "app/setup/init.h"
 #include "base/mem.h"
 

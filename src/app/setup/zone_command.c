@@ -2,72 +2,42 @@
 /* `posthouse dns DOMAIN`. Everything that is not a record of the domain's zone is printed as a comment. */
 #include <sysexits.h>
 
-#include "app/cli/ask.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
 #include "app/config/client_setup.h"
-#include "app/setup/init.h"
-#include "app/setup/zone.h"
+#include "app/dns/zone.h"
+#include "app/dns/zone_query.h"
+#include "app/setup/zone_command.h"
+#include "app/storage/ask.h"
 
-static int keep_item(void *ctx, json_t *item, struct ph_error *err)
+static int read_items(const struct ph_config *config, const char *operation, const char *key,
+                      const char *value, json_t **out_items, struct ph_error *err)
 {
-    (void)err;
-    json_array_append(ctx, item);
-    return PH_OK;
-}
-
-/* Runs OPERATION with the argument KEY, unless VALUE is NULL. */
-static int read_items(const struct ph_config *config, struct ph_admin *admin, const char *operation,
-                      const char *key, const char *value, json_t **out_items, struct ph_error *err)
-{
-    *out_items = json_array();
-    json_t *arguments = json_pack("{s:s*}", key, value);
-    if (value != NULL && json_object_get(arguments, key) == NULL) {
-        json_decref(arguments);
-        return ph_fail(err, PH_EINVALID, "%s: expected UTF-8, found invalid bytes", key);
+    struct ph_zone_query query;
+    int result = ph_zone_query_init(&query, operation, key, value, out_items, err);
+    if (result == PH_OK) {
+        result = ph_ask(config, &query.request, &query.sink, PH_ASK_EXISTING_STORE, &query.answer, err);
     }
-    json_t *answer = NULL;
-    const struct ph_admin_request request = {.operation = operation, .arguments = arguments};
-    const struct ph_admin_sink sink = {.ctx = *out_items, .item = keep_item};
-    const int result = admin != NULL ? ph_admin_run(admin, &request, &sink, &answer, err)
-                                     : ph_ask(config, &request, &sink, PH_ASK_EXISTING_STORE, &answer, err);
-    json_decref(answer);
-    json_decref(arguments);
+    ph_zone_query_fini(&query);
     return result;
-}
-
-int ph_zone_read_domains_of(const struct ph_config *config, struct ph_admin *admin, const char *name,
-                            json_t **out_domains, struct ph_error *err)
-{
-    return read_items(config, admin, "domain describe", "domain", name, out_domains, err);
 }
 
 int ph_zone_read_domains(const struct ph_config *config, const char *name, json_t **out_domains,
                          struct ph_error *err)
 {
-    return ph_zone_read_domains_of(config, NULL, name, out_domains, err);
-}
-
-bool ph_zone_key_digest_of(const struct ph_config *config, struct ph_admin *admin,
-                           char out_hex[PH_X509_DIGEST_TEXT])
-{
-    const struct ph_config_root *root = config->root;
-    out_hex[0] = '\0';
-    if (!ph_config_has_acme(root)) {
-        return root->tls.certificates_count > 0 &&
-               ph_init_key_digest(root->tls.certificates[0].certificate, out_hex, NULL) == PH_OK;
-    }
-    json_t *items = NULL;
-    struct ph_error err = {0};
-    if (read_items(config, admin, "certificate list", "name", root->hostname, &items, &err) == PH_OK) {
-        snprintf(out_hex, PH_X509_DIGEST_TEXT, "%s", ph_zone_text(json_array_get(items, 0), "key_digest"));
-    }
-    json_decref(items);
-    return out_hex[0] != '\0';
+    return read_items(config, "domain describe", "domain", name, out_domains, err);
 }
 
 bool ph_zone_key_digest(const struct ph_config *config, char out_hex[PH_X509_DIGEST_TEXT])
 {
-    return ph_zone_key_digest_of(config, NULL, out_hex);
+    if (!ph_config_has_acme(config->root)) {
+        return ph_zone_configured_digest(config, out_hex);
+    }
+    json_t *items = NULL;
+    const int result =
+        read_items(config, "certificate list", "name", config->root->hostname, &items, &(struct ph_error){0});
+    const bool is_found = ph_zone_listed_digest(result == PH_OK ? items : NULL, out_hex);
+    json_decref(items);
+    return is_found;
 }
 
 static void print_policy(const json_t *mta_sts, FILE *out)

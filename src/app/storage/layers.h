@@ -8,8 +8,8 @@
 #ifndef PH_APP_LAYERS_H
 #define PH_APP_LAYERS_H
 
+#include "admin/core/operations.h"
 #include "admin/health/peers.h"
-#include "admin/operations/operations.h"
 #include "app/config/config.h"
 #include "delivery/notice/quota_text.h"
 #include "mailbox/history.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives the administrative operations the open layers, and the settings that they read. */
 #include "app/config/client_setup.h"
-#include "app/server/router.h"
-#include "app/setup/dns_check.h"
+#include "app/config/router.h"
+#include "app/dns/dns_check.h"
 #include "app/storage/cassandra.h"
 #include "app/storage/layers.h"
 #include "app/storage/site_files.h"

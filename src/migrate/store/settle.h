@@ -4,7 +4,7 @@
  *
  * Any pass can leave temporary mailboxes, which the release empties. A pass of release 0.2.0, or one into Cassandra, can also leave an
  * account half renamed. The source is gone by now, so that is recognized from the copy alone: the id of an INBOX is derived from the name
- * of its first owner. admin/account/copy_release.h corrects those accounts. Threads: one. Blocking.
+ * of its first owner. admin/recovery/copy_release.h corrects those accounts. Threads: one. Blocking.
  */
 #ifndef PH_MIGRATE_STORE_SETTLE_H
 #define PH_MIGRATE_STORE_SETTLE_H

@@ -7,6 +7,7 @@
 
 #include "app/cli/cli.h"
 #include "app/config/config.h"
+#include "app/server/server.h"
 #include "dns/test_resolver.h"
 #include "simulation/kernel/kernel-private.h"
 #include "simulation/world/history.h"

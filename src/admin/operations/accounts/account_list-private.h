@@ -7,12 +7,10 @@
 #ifndef PH_ADMIN_ACCOUNT_LIST_PRIVATE_H
 #define PH_ADMIN_ACCOUNT_LIST_PRIVATE_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 /* The caller releases *OUT_ENTRIES. */
 int ph_op_read_batch(struct ph_operation *op, json_t **out_entries) PH_MUST_USE;
-/* Returns a view of a JSON string; it is empty for other values. */
-struct ph_bytes ph_op_bytes_of(const json_t *value);
 /* Reports whether RESULT is the fault of one entry, so that the import continues. */
 bool ph_op_is_entry_error(int result);
 /* MESSAGE may be NULL. */

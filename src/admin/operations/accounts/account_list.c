@@ -27,12 +27,6 @@ int ph_op_read_batch(struct ph_operation *op, json_t **out_entries)
     return result;
 }
 
-struct ph_bytes ph_op_bytes_of(const json_t *value)
-{
-    return json_is_string(value) ? ph_bytes_of(json_string_value(value), json_string_length(value))
-                                 : PH_BYTES("");
-}
-
 bool ph_op_is_entry_error(int result)
 {
     return result == PH_EINVALID || result == PH_ENOTFOUND || result == PH_ECONFLICT || result == PH_ELIMIT ||

@@ -3,7 +3,7 @@
 #include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/references.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/acl/group_rights.h"

@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_ADDRESS_PATTERN_H
 #define PH_ADMIN_OPERATIONS_ADDRESS_PATTERN_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 struct ph_bytes ph_without_brackets(struct ph_bytes text);
 

@@ -4,6 +4,7 @@
 #include "account/account_state.h"
 #include "account/customers.h"
 #include "account/domain_settings.h"
+#include "admin/account/account_items.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/permission.h"
 #include "auth/credential/second_factor.h"
@@ -17,16 +18,6 @@ static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
 }
 
 /* ---- Roles ---- */
-
-json_t *ph_role_item(const struct ph_role *role, struct ph_arena *arena)
-{
-    char *domains =
-        ph_arena_strdup(arena, role->grant.domains.len > 0 ? role->grant.domains : PH_BYTES("all"));
-    for (char *at = strchr(domains, ' '); at != NULL; at = strchr(at, ' ')) {
-        *at = ',';
-    }
-    return json_pack("{s:s, s:s}", "role", role->name, "domains", domains);
-}
 
 static json_t *item_of(struct ph_operation *op, struct ph_bytes user, const struct ph_role *role)
 {

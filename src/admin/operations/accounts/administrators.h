@@ -3,13 +3,10 @@
 #ifndef PH_ADMIN_OPERATIONS_ADMINISTRATORS_H
 #define PH_ADMIN_OPERATIONS_ADMINISTRATORS_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "auth/roles.h"
 
 ph_operation_run ph_op_admin_add, ph_op_admin_list, ph_op_admin_remove;
 ph_operation_run ph_op_second_factor_reset, ph_op_second_factor_oidc;
-
-/* Returns an object with "role" and "domains"; these are separated by commas, or "all". */
-json_t *ph_role_item(const struct ph_role *role, struct ph_arena *arena);
 
 #endif

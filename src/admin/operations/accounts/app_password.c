@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The app passwords of a user: auth/credential/app_passwords.h. */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "auth/access.h"
 #include "auth/credential/app_passwords.h"
 #include "base/mem.h"

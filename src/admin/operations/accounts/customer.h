@@ -8,7 +8,7 @@
 #ifndef PH_ADMIN_OPERATIONS_ACCOUNTS_CUSTOMER_H
 #define PH_ADMIN_OPERATIONS_ACCOUNTS_CUSTOMER_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 /* Checks that DOMAIN may be given to a customer of this NAME. */
 int ph_op_customer_check_name(struct ph_operation *op, struct ph_bytes domain,

@@ -2,10 +2,10 @@
 /* DKIM keys, and what else `posthouse dns` and `doctor` need to know about a domain. No output has a private key. */
 #include "account/account_state.h"
 #include "account/address.h"
+#include "admin/core/narrowing.h"
 #include "admin/health/dns_watch.h"
 #include "admin/operations/accounts/domain.h"
-#include "admin/operations/narrowing.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "base/mem.h"
 #include "db/sending.h"
 #include "delivery/outcome.h"

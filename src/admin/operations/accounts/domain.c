@@ -5,6 +5,7 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "admin/account/account_data.h"
+#include "admin/core/narrowing.h"
 #include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
@@ -26,16 +27,6 @@ const char *ph_op_domain_setting_name(unsigned setting)
 }
 
 /* ---- show, totals ---- */
-
-int ph_op_group_user(struct ph_bytes user, void *ctx)
-{
-    const struct ph_bytes domain = ph_domain_of(user);
-    json_t *users = json_object_getn(ctx, (const char *)domain.ptr, domain.len);
-    if (users != NULL) {
-        json_array_append_new(users, ph_op_string(user));
-    }
-    return PH_OK;
-}
 
 static json_t *limit_of(struct ph_operation *op, struct ph_bytes domain, enum ph_domain_setting setting)
 {

@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_DOMAIN_H
 #define PH_ADMIN_OPERATIONS_DOMAIN_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 ph_operation_run ph_op_domain_show, ph_op_domain_totals, ph_op_domain_set, ph_op_domain_suspend,
     ph_op_domain_resume;
@@ -12,9 +12,6 @@ ph_operation_run ph_op_domain_rename;
 
 /* Returns the argument of `domain set` for an enum ph_domain_setting. */
 const char *ph_op_domain_setting_name(unsigned setting);
-
-/* A callback for ph_user_list. CTX is a JSON object with an array for each wanted domain, which gets its users. */
-int ph_op_group_user(struct ph_bytes user, void *ctx);
 
 /* dkim.c. Generates a key for the argument "domain", unless it has one. */
 int ph_op_dkim_provide(struct ph_operation *op) PH_MUST_USE;

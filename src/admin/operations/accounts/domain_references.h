@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_DOMAIN_REFERENCES_H
 #define PH_ADMIN_OPERATIONS_DOMAIN_REFERENCES_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 /* The mappings that concern a domain at one moment, and possibly others. It is in the operation's arena. */
 struct ph_domain_references;

@@ -13,6 +13,7 @@
 #include "admin/operations/accounts/domain_references.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/policy/rules.h"
+#include "admin/operations/run.h"
 #include "base/array.h"
 #include "delivery/expand/recipient.h"
 #include "mailbox/counts/counts.h"

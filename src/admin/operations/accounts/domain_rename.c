@@ -17,6 +17,7 @@
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/rename_changes.h"
 #include "admin/operations/policy/rules.h"
+#include "admin/operations/run.h"
 #include "auth/password/user_password.h"
 #include "base/array.h"
 #include "mailauth/keys.h"

@@ -7,7 +7,7 @@
 #ifndef PH_ADMIN_OPERATIONS_ACCOUNTS_INVITATION_H
 #define PH_ADMIN_OPERATIONS_ACCOUNTS_INVITATION_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 ph_operation_run ph_op_user_invite;
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands and metrics of the directory. */
 #include "account/directory/directory.h"
-#include "admin/metrics-private.h"
+#include "admin/operations/metrics-private.h"
 #include "base/metric_ids.h"
 #include "store/account/user.h"
 

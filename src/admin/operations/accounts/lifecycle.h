@@ -4,7 +4,7 @@
 #define PH_ADMIN_OPERATIONS_LIFECYCLE_H
 
 #include "admin/account/account_data.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 ph_operation_run ph_op_user_show, ph_op_user_set, ph_op_user_suspend, ph_op_user_resume, ph_op_user_rename,
     ph_op_user_revoke_tokens, ph_op_user_locate;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "account/user_name.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
 #include "auth/throttle.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `user logins`: account/last_login.h. */
 #include "account/last_login.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 static json_t *item_of(const struct ph_login_entry *entry)
 {

@@ -6,7 +6,7 @@
 #ifndef PH_ADMIN_MISSING_TARGET_H
 #define PH_ADMIN_MISSING_TARGET_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 /* Reports whether the target is missing. *OUT_EFFECT is then a clause about the catch-all that takes its mail, or empty. */
 bool ph_op_find_missing_target(struct ph_operation *op, const struct ph_mapping *mapping,

@@ -4,8 +4,8 @@
 
 #include "account/address.h"
 #include "admin/account/account_authors.h"
+#include "admin/core/narrowing.h"
 #include "admin/operations/accounts/lifecycle.h"
-#include "admin/operations/narrowing.h"
 #include "admin/operations/permission.h"
 #include "base/quantity.h"
 #include "mailbox/counts/counts.h"

@@ -4,7 +4,7 @@
 #define PH_ADMIN_OPERATIONS_ACCOUNTS_RENAME_CHANGES_H
 
 #include "admin/account/rule_types.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 /* Puts the lists "ending" and "beginning" into the result and its notice. Call it before the rename. FROM and TO are canonical:
  * two addresses, or twice "@domain". A caller with limited domains gets only the rules that those domains own. */

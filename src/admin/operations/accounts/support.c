@@ -1,19 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/accounts/support.h"
 
+#include "admin/account/account_items.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/hold.h"
 #include "base/duration.h"
 
 enum { HOURS_MAX = 24 };
-
-json_t *ph_support_item(const struct ph_support_grant *grant)
-{
-    return json_pack("{s:o, s:o, s:o, s:o}", "user", ph_op_string(grant->user), "to",
-                     ph_op_string(grant->administrator), "until", ph_op_date((int64_t)grant->until_ms),
-                     "reason", ph_op_string(grant->reason));
-}
 
 static int read_expiry(struct ph_operation *op, uint64_t *out_until_ms)
 {

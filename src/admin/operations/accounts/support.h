@@ -3,12 +3,9 @@
 #ifndef PH_ADMIN_OPERATIONS_SUPPORT_H
 #define PH_ADMIN_OPERATIONS_SUPPORT_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "auth/support.h"
 
 ph_operation_run ph_op_support_grant, ph_op_support_list, ph_op_support_revoke;
-
-/* Returns GRANT as `support list` and `user show` list it. */
-json_t *ph_support_item(const struct ph_support_grant *grant);
 
 #endif

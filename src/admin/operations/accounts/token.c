@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who may use the admin API, or a user's mail by JMAP. */
 #include "account/customers.h"
-#include "admin/operations/operations-private.h"
+#include "admin/core/time_range.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
-#include "admin/operations/time_range.h"
 #include "auth/credential/tokens.h"
 
 enum { DAYS = 365, DAYS_MAX = 36500 };

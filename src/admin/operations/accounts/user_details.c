@@ -4,7 +4,7 @@
 #include "account/account_state.h"
 #include "account/last_login.h"
 #include "admin/account/account_data.h"
-#include "admin/operations/narrowing.h"
+#include "admin/core/narrowing.h"
 #include "mailbox/counts/counts.h"
 
 /* Returns the first state that applies. A closed account is suspended too. */

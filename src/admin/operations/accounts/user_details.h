@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_ACCOUNTS_USER_DETAILS_H
 #define PH_ADMIN_OPERATIONS_ACCOUNTS_USER_DETAILS_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 ph_operation_run ph_op_user_details;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `user export`: one item for each user, with what `user import` reads. Users of an LDAP directory are only counted. */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "auth/password/user_import.h"
 
 struct listing {

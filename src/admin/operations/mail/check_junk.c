@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "account/last_login.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "delivery/policy/policy.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/tree/uses.h"

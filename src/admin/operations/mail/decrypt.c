@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `message decrypt`. An encrypted store saves the mail of lost commits without decrypting it, so that no plaintext reaches its disk. */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "blob/format/saved_record.h"
 #include "db/encryption.h"
 

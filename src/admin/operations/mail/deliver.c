@@ -4,7 +4,7 @@
  * simply try again.
  */
 #include "account/unicode.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "smtp/path.h"
 
 /* Says of every recipient that cannot be, in one text; the class is the last one's, with the temporary ones first. */

@@ -3,7 +3,7 @@
 #include "admin/operations/mail/expire.h"
 
 #include "admin/account/account_data.h"
-#include "admin/operations/time_range.h"
+#include "admin/core/time_range.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 

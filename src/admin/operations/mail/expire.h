@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_EXPIRE_H
 #define PH_ADMIN_OPERATIONS_EXPIRE_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "task/expire.h"
 
 /* expire.c */

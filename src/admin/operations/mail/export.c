@@ -13,7 +13,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/view/view.h"

@@ -6,11 +6,12 @@
  * sorted (docs/adr/0010-history-of-a-cluster.md).
  */
 #include "account/account_state.h"
+#include "admin/core/subject.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/mail/history_collect.h"
 #include "admin/operations/mail/history_links.h"
 #include "admin/operations/mail/history_visible.h"
 #include "admin/operations/permission.h"
-#include "admin/operations/subject.h"
 #include "http/uri.h"
 #include "mailbox/message/vault.h"
 

@@ -2,7 +2,7 @@
 #include "admin/operations/mail/history_peers.h"
 
 #include "admin/health/peers.h"
-#include "admin/tasks/tasks.h"
+#include "admin/operations/scheduler/tasks.h"
 
 void ph_history_peers_init(struct ph_history_peers *peers, const struct ph_operation *op)
 {

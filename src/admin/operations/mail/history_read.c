@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/operations/functions.h"
 #include "base/day_files.h"
 #include "base/mem.h"
 #include "base/rfc3339.h"

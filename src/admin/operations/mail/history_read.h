@@ -8,7 +8,7 @@
 #ifndef PH_ADMIN_OPERATIONS_HISTORY_READ_H
 #define PH_ADMIN_OPERATIONS_HISTORY_READ_H
 
-#include "admin/operations/time_range.h"
+#include "admin/core/time_range.h"
 
 #define PH_HISTORY_IS_OFF "no message history is kept on this server, because history.days is 0"
 

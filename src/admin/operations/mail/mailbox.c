@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Mailboxes and the messages in them. */
+#include "admin/operations/functions.h"
 #include "admin/operations/mail/search_match.h"
-#include "admin/operations/operations-private.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/catalog.h"

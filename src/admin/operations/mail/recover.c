@@ -5,10 +5,11 @@
 
 #include "account/domain_tenure.h"
 #include "account/identity.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/store/store_read.h"
 #include "admin/recovery/lost_access.h"
 #include "admin/recovery/person.h"
+#include "admin/recovery/recovery.h"
 #include "admin/recovery/revocations.h"
 #include "delivery/expand/queued_names.h"
 #include "jmap/account/submission_track.h"

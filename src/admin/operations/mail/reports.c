@@ -4,8 +4,9 @@
  * email index finds the messages of the period, and their stored structure decides which ones are opened.
  */
 #include "account/domain_tenure.h"
+#include "admin/core/time_range.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
-#include "admin/operations/time_range.h"
 #include "delivery/expand/recipient.h"
 #include "mailauth/feedback/message.h"
 #include "mailauth/feedback/totals.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who else may do what with a user's mailboxes. */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "mailbox/acl/acl.h"
 
 static const struct ph_access administrator = {.is_administrator = true};

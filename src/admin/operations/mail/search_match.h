@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_SEARCH_MATCH_H
 #define PH_ADMIN_OPERATIONS_SEARCH_MATCH_H
 
-#include "admin/operations/time_range.h"
+#include "admin/core/time_range.h"
 #include "mailbox/email/scan.h"
 
 /* A message must meet every criterion that is not empty. */

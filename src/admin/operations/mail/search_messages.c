@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `search show`, `search export` and `search delete`: they act on messages that a search has found, by their ids. */
 #include "account/holds.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/mail/search.h"
 #include "admin/operations/mail/search_match.h"
 #include "mailbox/hidden.h"

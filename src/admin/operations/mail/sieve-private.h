@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_SIEVE_PRIVATE_H
 #define PH_ADMIN_OPERATIONS_SIEVE_PRIVATE_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "delivery/filing/filter.h"
 #include "mime/header.h"
 

@@ -6,7 +6,7 @@
 #ifndef PH_ADMIN_OPERATIONS_SIEVE_CHANGES_H
 #define PH_ADMIN_OPERATIONS_SIEVE_CHANGES_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "base/array.h"
 
 enum { PH_OP_CHANGES_BATCH = 200 }; /* messages */

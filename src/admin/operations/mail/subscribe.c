@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `mailbox subscribe-all`: makes a user's subscriptions equal to their own mailboxes, like James's subscribeAll task. */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "mailbox/tree/subscriptions.h"
 
 static const struct ph_access administrator = {.is_administrator = true};

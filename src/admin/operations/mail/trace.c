@@ -9,6 +9,7 @@
  *
  * Lines of earlier releases have no trace id, so each of their copies is a message of its own.
  */
+#include "admin/operations/functions.h"
 #include "admin/operations/mail/history_collect.h"
 #include "admin/operations/mail/history_visible.h"
 #include "admin/operations/mail/trace_filter.h"

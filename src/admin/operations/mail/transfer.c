@@ -15,7 +15,8 @@
 
 #include "admin/account/account_import.h"
 #include "admin/account/script_import.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
+#include "admin/operations/run.h"
 #include "base/path_error.h"
 #include "migrate/files.h"
 #include "migrate/script_mailboxes.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a user who is away tells those who write to him: the same that he says by JMAP. */
 #include "mailbox/user/vacation.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "base/rfc3339.h"
 #include "base/utf8.h"
 

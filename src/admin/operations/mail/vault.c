@@ -2,9 +2,9 @@
 /* Messages that users deleted, for as long as the vault keeps them. */
 #include "mailbox/message/vault.h"
 #include "account/deputies.h"
+#include "admin/core/time_range.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/mail/search_match.h"
-#include "admin/operations/operations-private.h"
-#include "admin/operations/time_range.h"
 #include "db/trusted_date.h"
 #include "mailbox/separator.h"
 #include "mime/address.h"

@@ -4,7 +4,7 @@
 #ifndef PH_ADMIN_OPERATIONS_POLICY_DEPUTY_H
 #define PH_ADMIN_OPERATIONS_POLICY_DEPUTY_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 /* Returns the rule's value (account/deputies.h): the argument "access", or else what the options say. */
 int ph_op_deputy_access(struct ph_operation *op, struct ph_bytes *out_text) PH_MUST_USE;

@@ -5,6 +5,7 @@
 #include "account/address.h"
 #include "account/unclaimed.h"
 #include "admin/account/account_data.h"
+#include "admin/account/account_items.h"
 #include "admin/account/name_claim.h"
 #include "admin/audit/audit.h"
 #include "admin/operations/accounts/lifecycle.h"
@@ -12,25 +13,6 @@
 #include "base/clock.h"
 
 enum { REASON_BYTES_MAX = 1000, ID_BITS = 48 };
-
-static json_t *item_of(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_arena *arena)
-{
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o*}", "id", ph_op_string(hold->id), "name",
-                     ph_op_string(ph_hold_name(ph_accounts_states(accounts), hold->subject, arena)), "since",
-                     ph_op_date((int64_t)hold->since_ms), "author", ph_op_string(hold->author), "reason",
-                     ph_op_string(hold->reason), "origin",
-                     hold->origin.len == 0 ? NULL : ph_op_string(hold->origin));
-}
-
-json_t *ph_hold_items(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
-{
-    json_t *items = json_array();
-    for (const struct ph_legal_hold *hold = ph_holds_of(accounts, name, arena); hold != NULL;
-         hold = hold->next) {
-        json_array_append_new(items, item_of(accounts, hold, arena));
-    }
-    return items;
-}
 
 /* ---- Arguments ---- */
 
@@ -112,7 +94,7 @@ static int add_hold(struct ph_operation *op)
     result = ph_hold_add(accounts, &hold, op->err);
     if (result == PH_OK) {
         ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
-        json_object_update_new(op->result, item_of(accounts, &hold, &op->arena));
+        json_object_update_new(op->result, ph_hold_item(accounts, &hold, &op->arena));
         ph_op_warn_of_earlier_holders(op, name);
     }
     return result;

@@ -2,57 +2,17 @@
 #include "admin/operations/policy/journal_address.h"
 
 #include "account/address.h"
+#include "admin/account/journals.h"
 #include "admin/operations/permission.h"
-#include "admin/problems/survey.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/policy.h"
 
-struct journal {
-    struct ph_bytes of;      /* a user, "@domain" or PH_RULE_SITE */
-    struct ph_bytes address; /* empty if its user was removed */
-    int result;              /* of the expansion; PH_EDENIED for an outside address */
-    struct ph_targets targets;
-    struct journal *next;
-    enum ph_rule_author author;
-};
-
-static struct journal *list_journals(struct ph_operation *op)
-{
-    struct ph_accounts *accounts = op->admin->accounts;
-    struct journal *first = NULL;
-    for (const struct ph_rule *rule = ph_rules_with_key(
-             accounts, PH_RULE_SETTING, ph_bytes_str(ph_settings[PH_SETTING_JOURNAL].name), &op->arena);
-         rule != NULL; rule = rule->next) {
-        struct journal one = {ph_term_name(accounts, rule->subject, &op->arena),
-                              ph_term_name(accounts, rule->value, &op->arena), PH_ENOTFOUND, .next = first,
-                              .author = rule->author};
-        struct ph_error ignored = {0};
-        if (one.of.len == 0 || ph_bytes_eq(rule->value, PH_BYTES("none"))) {
-            continue;
-        }
-        if (one.address.len > 0) {
-            one.result = ph_recipient_expand(accounts, op->admin->subaddress_separator, one.address,
-                                             &op->arena, &one.targets, &ignored);
-        }
-        first = ph_arena_copy(&op->arena, &one, sizeof one);
-    }
-    return first;
-}
-
-/* Returns the name that `policy set` takes for JOURNAL. */
-static const char *name_of(struct ph_operation *op, const struct journal *journal)
-{
-    return ph_bytes_eq(journal->of, PH_BYTES(PH_RULE_SITE))
-               ? "all"
-               : ph_arena_strdup(&op->arena, ph_bytes_from(journal->of, journal->of.ptr[0] == '@' ? 1 : 0));
-}
-
-static int refuse(struct ph_operation *op, const struct journal *journal, const char *what)
+static int refuse(struct ph_operation *op, const struct ph_journal *journal, const char *what)
 {
     return ph_fail(
         op->err, PH_EDENIED,
         "%s gets the journal of %.120s: add another target, or change that with `policy set` first", what,
-        ph_op_covers(op->request, journal->of) ? name_of(op, journal) : "another domain");
+        ph_op_covers(op->request, journal->of) ? ph_journal_name(op, journal) : "another domain");
 }
 
 struct survey {
@@ -95,7 +55,7 @@ int ph_op_journal_check_mapping(struct ph_operation *op, const struct ph_mapping
         !survey.is_found || survey.has_other) {
         return PH_OK;
     }
-    for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
+    for (const struct ph_journal *journal = ph_journals_list(op); journal != NULL; journal = journal->next) {
         for (const struct ph_passed_address *one = journal->targets.passed; one != NULL; one = one->next) {
             if (depends_on(op, one->address, source)) {
                 return refuse(op, journal, "the address");
@@ -114,7 +74,7 @@ static bool is_affected(struct ph_operation *op, struct ph_bytes address, struct
                           : ph_policy_base_address(name, op->admin->subaddress_separator, &op->arena));
 }
 
-static bool is_on_path(struct ph_operation *op, const struct journal *journal, struct ph_bytes name)
+static bool is_on_path(struct ph_operation *op, const struct ph_journal *journal, struct ph_bytes name)
 {
     bool is_found = journal->address.len > 0 && is_affected(op, journal->address, name);
     for (const struct ph_passed_address *one = journal->targets.passed; !is_found && one != NULL;
@@ -138,7 +98,7 @@ int ph_op_journal_check_caller(struct ph_operation *op, struct ph_bytes name)
         return PH_OK;
     }
     name = is_domain ? ph_address_join(PH_BYTES(""), name, &op->arena) : name;
-    for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
+    for (const struct ph_journal *journal = ph_journals_list(op); journal != NULL; journal = journal->next) {
         if (journal->author == PH_AUTHOR_SITE && is_on_path(op, journal, name)) {
             return ph_author_refuse(PH_AUTHOR_SITE, "the address gets a journal", op->err);
         }
@@ -148,7 +108,7 @@ int ph_op_journal_check_caller(struct ph_operation *op, struct ph_bytes name)
 
 int ph_op_journal_check_target(struct ph_operation *op, struct ph_bytes user)
 {
-    for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
+    for (const struct ph_journal *journal = ph_journals_list(op); journal != NULL; journal = journal->next) {
         const struct ph_targets *targets = &journal->targets;
         if (targets->passed != NULL && targets->count == 1 && targets->outside_count == 0 &&
             ph_bytes_eq(targets->list[0].user, user) && !ph_bytes_eq(journal->of, user) &&
@@ -157,27 +117,4 @@ int ph_op_journal_check_target(struct ph_operation *op, struct ph_bytes user)
         }
     }
     return PH_OK;
-}
-
-void ph_survey_journals(struct ph_survey *survey)
-{
-    struct ph_operation *op = survey->op;
-    for (const struct journal *journal = list_journals(op); journal != NULL; journal = journal->next) {
-        const char *domain = ph_arena_strdup(&op->arena, ph_bytes_from(ph_term_domain(journal->of), 1));
-        const bool has_domain = json_object_get(survey->domains, domain) != NULL;
-        const bool needs_sending = journal->result == PH_EDENIED || journal->targets.outside_count > 0;
-        const bool is_broken = journal->result == PH_ENOTFOUND || journal->targets.is_discarded ||
-                               (needs_sending && !ph_accounts_can_send(op->admin->accounts));
-        if (is_broken && (has_domain || survey->is_of_site)) {
-            ph_survey_add(
-                survey,
-                (struct ph_problem){
-                    PH_PROBLEM_JOURNAL,
-                    ph_arena_printf(&op->arena, "the journal of %s takes no mail, so its copies are held",
-                                    name_of(op, journal)),
-                    name_of(op, journal), has_domain ? domain : NULL,
-                    .command =
-                        ph_arena_printf(&op->arena, "posthouse policy list %s", name_of(op, journal))});
-        }
-    }
 }

@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_POLICY_JOURNAL_ADDRESS_H
 #define PH_ADMIN_OPERATIONS_POLICY_JOURNAL_ADDRESS_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 /* Refuses a caller who does not act for the site, if a journal of the site passes through or ends at NAME: an address or "@domain". */
 int ph_op_journal_check_caller(struct ph_operation *op, struct ph_bytes name) PH_MUST_USE;

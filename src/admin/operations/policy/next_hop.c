@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the stored and the configured routes mean for an address or a domain. Nothing here uses the DNS. */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "delivery/policy/policy.h"
 #include "outbound/route/table.h"
 

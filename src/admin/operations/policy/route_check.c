@@ -2,9 +2,9 @@
 /* `route test`: passes a small message through the pipeline as a dry run, and lists its outcomes. */
 #include "account/unicode.h"
 #include "account/user_name.h"
-#include "admin/operations/operations-private.h"
+#include "admin/core/redaction.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
-#include "admin/operations/redaction.h"
 #include "delivery/filter/edit.h"
 #include "delivery/outcome.h"
 

@@ -4,7 +4,7 @@
 #define PH_ADMIN_OPERATIONS_RULES_H
 
 #include "admin/account/rule_cleanup.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 ph_operation_run ph_op_rule_add, ph_op_rule_remove, ph_op_rule_list;
 /* Returns the rules that ph_op_rule_add would store or ph_op_rule_remove would remove. */

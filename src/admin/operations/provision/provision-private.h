@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_PROVISION_PRIVATE_H
 #define PH_ADMIN_OPERATIONS_PROVISION_PRIVATE_H
 
-#include "admin/operations/declaration.h"
+#include "admin/core/declaration.h"
 #include "admin/operations/policy/rules.h"
 #include "admin/operations/provision/provision.h"
 #include "base/array.h"

@@ -3,8 +3,8 @@
 #ifndef PH_ADMIN_QUEUE_PRIVATE_H
 #define PH_ADMIN_QUEUE_PRIVATE_H
 
-#include "admin/operations/operations-private.h"
-#include "admin/operations/subject.h"
+#include "admin/core/subject.h"
+#include "admin/operations/functions.h"
 #include "queue/queue.h"
 
 enum { PH_OP_QUEUE_PAGE = 500 }; /* messages read from the queue at a time */
@@ -28,12 +28,6 @@ int ph_op_queue_check(struct ph_operation *op) PH_MUST_USE;
 /* Reads the filter from the arguments. An empty value is an error, so that an unset shell variable selects nothing. */
 int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_filter) PH_MUST_USE;
 bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
-/* Reports whether the caller may see MESSAGE: one of its users or domains owns it, or no account does and one of its addresses is a
- * recipient. */
-bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
-/* Reports whether the caller may see the recipient INDEX, if MESSAGE is visible. */
-bool ph_op_queue_shows_recipient(const struct ph_op_queue_filter *filter,
-                                 const struct ph_queue_message *message, unsigned index);
 /* Returns why the caller may neither read nor change the visible MESSAGE, or NULL. */
 const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_queue_message *message);
 /* Returns why else the caller may not apply ACTION to the visible MESSAGE, or NULL. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `queue retry`, `hold`, `release` and `delete`, for messages named by id or selected by a filter. Each page is one batch. */
+#include "admin/core/queue_rights.h"
 #include "admin/operations/queue/queue-private.h"
 #include "base/future.h"
 #include "base/text/spelling.h"
@@ -96,7 +97,7 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
     struct run *run = ctx;
     (void)owner;
     (void)err;
-    if (run->has_ids && !ph_op_queue_is_visible(&run->filter, message)) {
+    if (run->has_ids && !ph_op_queue_is_visible(run->filter.grant, run->filter.accounts, message)) {
         return PH_ENOTFOUND;
     }
     if (!ph_op_queue_matches(&run->filter, message)) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Selects messages of the outbound queue, one page at a time. */
+#include "admin/core/queue_rights.h"
 #include "admin/operations/queue/queue-private.h"
 
 #include "account/domain_settings.h"
@@ -77,56 +78,6 @@ int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_f
     return result;
 }
 
-/* Reports whether a domain of the caller owns MESSAGE, such as the copy for a group's outside members. */
-static bool is_of_own_domain(const struct ph_grant *grant, struct ph_accounts *accounts,
-                             const struct ph_queue_message *message)
-{
-    const char *owner = ph_queue_owner(message);
-    return owner[0] == '@' && ph_grant_covers_at(grant, accounts, ph_bytes_str(owner), message->queued_us);
-}
-
-bool ph_op_queue_shows_recipient(const struct ph_op_queue_filter *filter,
-                                 const struct ph_queue_message *message, unsigned index)
-{
-    return ph_queue_account(message)[0] != '\0' ||
-           is_of_own_domain(filter->grant, filter->accounts, message) ||
-           ph_grant_covers_at(filter->grant, filter->accounts,
-                              ph_bytes_str(message->recipients[index].address), message->queued_us);
-}
-
-static unsigned count_own_recipients(const struct ph_op_queue_filter *filter,
-                                     const struct ph_queue_message *message)
-{
-    unsigned count = 0;
-    for (unsigned i = 0; i < message->recipient_count; i++) {
-        count += ph_op_queue_shows_recipient(filter, message, i) ? 1 : 0;
-    }
-    return count;
-}
-
-/* The owner decides, not the sender: anyone can claim to be one. A journal copy belongs to the site. */
-bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
-{
-    if (!ph_grant_is_limited(filter->grant)) {
-        return true;
-    }
-    if (message->origin.entry == PH_ENTRY_JOURNAL) {
-        return false;
-    }
-    if (ph_queue_account(message)[0] == '\0') {
-        return count_own_recipients(filter, message) > 0;
-    }
-    struct ph_arena arena;
-    struct ph_bytes user = {0};
-    ph_arena_init(&arena, 0);
-    const bool is_covered =
-        ph_queued_owner(filter->accounts, message, &arena, &user)
-            ? ph_grant_covers(filter->grant, user)
-            : ph_grant_covers_at(filter->grant, filter->accounts, user, message->queued_us);
-    ph_arena_fini(&arena);
-    return is_covered;
-}
-
 const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_queue_message *message)
 {
     const struct ph_grant *grant = op->request->grant;
@@ -143,7 +94,7 @@ const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_q
         ph_arena_fini(&arena);
         return refusal;
     }
-    if (is_of_own_domain(grant, op->admin->accounts, message)) {
+    if (ph_op_queue_is_of_own_domain(grant, op->admin->accounts, message)) {
         refusal = ph_admin_mail_refusal(op->admin, grant, ph_bytes_str(ph_queue_owner(message)));
     }
     for (unsigned i = 0; refusal == NULL && i < message->recipient_count; i++) {
@@ -160,8 +111,10 @@ const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
     if (!ph_grant_is_limited(filter->grant)) {
         return NULL;
     }
-    if (ph_queue_account(message)[0] == '\0' && !is_of_own_domain(filter->grant, filter->accounts, message)) {
-        return count_own_recipients(filter, message) == message->recipient_count
+    if (ph_queue_account(message)[0] == '\0' &&
+        !ph_op_queue_is_of_own_domain(filter->grant, filter->accounts, message)) {
+        return ph_op_queue_count_own_recipients(filter->grant, filter->accounts, message) ==
+                       message->recipient_count
                    ? NULL
                    : "the message has other recipients, so this needs rights for all domains";
     }
@@ -182,8 +135,9 @@ static bool has_recipient(const struct ph_op_queue_filter *filter, const struct 
     for (unsigned i = 0; i < message->recipient_count; i++) {
         const struct ph_queue_recipient *recipient = &message->recipients[i];
         const char *at = strrchr(recipient->address, '@');
-        if (ph_op_queue_shows_recipient(filter, message, i) && recipient->result.state == PH_QUEUE_PENDING &&
-            meets(filter->recipient, recipient->address) && meets(filter->domain, at == NULL ? "" : at + 1)) {
+        if (ph_op_queue_shows_recipient(filter->grant, filter->accounts, message, i) &&
+            recipient->result.state == PH_QUEUE_PENDING && meets(filter->recipient, recipient->address) &&
+            meets(filter->domain, at == NULL ? "" : at + 1)) {
             return true;
         }
     }
@@ -230,7 +184,7 @@ bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct p
             (message->hold == PH_HOLD_QUARANTINE && meets(filter->state, "quarantined")) ||
             (message->hold == PH_HOLD_RECOVERY && meets(filter->state, "recovery")) ||
             (message->hold == PH_HOLD_UNDELIVERABLE && meets(filter->state, "undeliverable"))) &&
-           has_recipient(filter, message) && ph_op_queue_is_visible(filter, message);
+           has_recipient(filter, message) && ph_op_queue_is_visible(filter->grant, filter->accounts, message);
 }
 
 struct page {

@@ -3,6 +3,7 @@
 #include <limits.h>
 
 #include "account/domain_settings.h"
+#include "admin/core/queue_rights.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/queue/queue-private.h"
 #include "delivery/expand/queued_names.h"
@@ -79,7 +80,7 @@ static json_t *message_item(const struct ph_op_queue_filter *filter, const struc
     ph_uuid_format(&message->id, id);
     json_t *recipients = json_array();
     for (unsigned i = 0; i < message->recipient_count; i++) {
-        if (ph_op_queue_shows_recipient(filter, message, i)) {
+        if (ph_op_queue_shows_recipient(filter->grant, filter->accounts, message, i)) {
             json_array_append_new(recipients, recipient_item(&message->recipients[i]));
         }
     }
@@ -173,7 +174,7 @@ static int describe(const struct ph_queue_message *message, const char *owner, v
     struct ph_operation *op = ctx;
     const struct ph_op_queue_filter filter = {
         .now_us = ph_real_us(op->admin->clock), .grant = op->request->grant, .accounts = op->admin->accounts};
-    if (!ph_op_queue_is_visible(&filter, message)) {
+    if (!ph_op_queue_is_visible(filter.grant, filter.accounts, message)) {
         return PH_ENOTFOUND;
     }
     const char *refusal = ph_op_queue_closure(op, message);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `attention`: runs the checks that concern the caller, and lists their part of the record of problems. */
+#include "admin/operations/functions.h"
 #include "admin/problems/survey.h"
 #include "admin/problems/watch.h"
 #include "auth/grant.h"

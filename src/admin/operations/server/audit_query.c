@@ -4,11 +4,11 @@
 #include <stdio.h>
 
 #include "admin/audit/audit.h"
-#include "admin/operations/declaration.h"
-#include "admin/operations/operations-private.h"
+#include "admin/core/declaration.h"
+#include "admin/core/subject.h"
+#include "admin/core/time_range.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
-#include "admin/operations/subject.h"
-#include "admin/operations/time_range.h"
 #include "db/trusted_date.h"
 #include "store/audit_record.h"
 

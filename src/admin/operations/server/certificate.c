@@ -2,7 +2,7 @@
 /* The ACME certificates in the store. The server's ACME thread does the ordering; these operations only ask for it. */
 #include "acme/acme.h"
 #include "acme/x509.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "db/optional.h"
 
 static json_t *date_or_null(const json_t *row, const char *key)

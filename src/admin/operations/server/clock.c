@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `clock show` and `clock confirm`: the operator's side of db/trusted_date.h. */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "db/trusted_date.h"
 
 int ph_op_clock_show(struct ph_operation *op)

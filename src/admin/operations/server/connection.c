@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
 #include "auth/support.h"
 #include "base/mem.h"

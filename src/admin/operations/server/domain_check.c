@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `domain check`: the DNS records of a domain and then of the host, as expected and as found. */
 #include "admin/health/dns_watch.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 static int list_records(struct ph_operation *op, const json_t *result)
 {

@@ -2,8 +2,8 @@
 /* The end of a server that others take over from: the pool does it (net/pool.h), whether or not the client waits. */
 #include <unistd.h>
 
-#include "admin/operations/operations-private.h"
-#include "admin/tasks/tasks.h"
+#include "admin/operations/functions.h"
+#include "admin/operations/scheduler/tasks.h"
 #include "base/thread.h"
 
 enum { TIMEOUT_SECONDS = 60, SECONDS_MAX = 86400, PAUSE_US = 20000 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Health in the words of Apache James's health checks, so that what watches the one can watch the other. */
 #include "admin/health/health.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 static json_t *item_of(const struct ph_health_finding *finding)
 {

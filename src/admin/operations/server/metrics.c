@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "acme/acme.h"
-#include "admin/metrics-private.h"
+#include "admin/operations/metrics-private.h"
 #include "admin/operations/store/backup.h"
 #include "base/metric_ids.h"
 #include "base/periodic.h"

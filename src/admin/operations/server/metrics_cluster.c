@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The metrics of notifications between servers. */
-#include "admin/metrics-private.h"
+#include "admin/operations/metrics-private.h"
 #include "base/metric_ids.h"
 #include "mailbox/notify/notifier.h"
 

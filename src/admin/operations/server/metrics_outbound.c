@@ -2,7 +2,7 @@
 /*
  * The metrics of outbound mail. They come from this server's memory, and are absent when sending is off.
  */
-#include "admin/metrics-private.h"
+#include "admin/operations/metrics-private.h"
 #include "base/metric_ids.h"
 #include "delivery/outgoing/sending.h"
 #include "outbound/runner.h"

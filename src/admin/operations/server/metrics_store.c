@@ -3,7 +3,7 @@
 #include <sys/statvfs.h>
 
 #include "admin/health/held_mail.h"
-#include "admin/metrics-private.h"
+#include "admin/operations/metrics-private.h"
 #include "base/metric_ids.h"
 #include "db/statement_ids.h"
 #include "mailbox/deleter/deleter.h"

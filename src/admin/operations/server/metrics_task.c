@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How far tasks are and what they found, on all servers of the store, for the operation `metrics`. */
-#include "admin/metrics-private.h"
-#include "admin/tasks/schedule.h"
+#include "admin/operations/metrics-private.h"
+#include "admin/operations/scheduler/schedule.h"
+#include "admin/tasks/recurring.h"
 #include "base/metric_ids.h"
 
 enum { OPERATION_BYTES = 64 };

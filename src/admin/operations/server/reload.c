@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `reload`: the server does the work (app/server/reload.c), as for SIGHUP. */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 int ph_op_reload(struct ph_operation *op)
 {

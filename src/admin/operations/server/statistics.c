@@ -3,7 +3,7 @@
 #include "delivery/statistics.h"
 
 #include "account/domain_tenure.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "auth/grant.h"
 
 static json_t *describe(const struct ph_statistics_period *periods, size_t count)

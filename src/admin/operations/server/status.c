@@ -3,7 +3,7 @@
 #include <fts.h>
 #include <sys/stat.h>
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "db/statement_ids.h"

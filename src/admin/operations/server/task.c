@@ -4,10 +4,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
+#include "admin/operations/scheduler/tasks.h"
 #include "admin/tasks/task_item.h"
-#include "admin/tasks/tasks.h"
+#include "admin/tasks/task_share.h"
 #include "base/thread.h"
 
 enum { LOOK_MS = 250, SECONDS_MAX = 366 * 24 * 3600 };

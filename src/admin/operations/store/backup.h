@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_BACKUP_H
 #define PH_ADMIN_OPERATIONS_BACKUP_H
 
-#include "admin/metrics-private.h"
+#include "admin/operations/metrics-private.h"
 #include "task/backup/backup.h"
 
 ph_operation_run ph_op_backup_record, ph_op_backup_state;

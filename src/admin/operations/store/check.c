@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whether the store is what it says it is. Under a server content is read at a rate that leaves room for the others. */
 #include "task/check/check.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "mailbox/fts/text_index.h"
 #include "task/check/scrub.h"
 #include "task/denormalize.h"

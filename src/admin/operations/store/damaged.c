@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/store/damaged.h"
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "base/json.h"
 #include "task/check/scrub.h"
 

@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_DAMAGED_H
 #define PH_ADMIN_OPERATIONS_DAMAGED_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "task/check/damaged.h"
 
 /* Calls ph_damaged_replace, and logs a success. SOURCE is "backup", "primary", "mirror" or "store". Only a mirror is not trusted. */

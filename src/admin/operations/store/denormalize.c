@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fills what old rows lack. */
 #include "task/denormalize.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 
 enum { ROWS_PER_SECOND = 500, RATE_MAX = 10000000 };
 

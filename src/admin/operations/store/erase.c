@@ -12,8 +12,8 @@
 
 #include "account/holds.h"
 #include "admin/account/account_data.h"
+#include "admin/core/time_range.h"
 #include "admin/health/erasure_state.h"
-#include "admin/operations/time_range.h"
 #include "db/trusted_date.h"
 #include "mailbox/user/uploads.h"
 #include "net/stopping.h"

@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_ERASE_H
 #define PH_ADMIN_OPERATIONS_ERASE_H
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "db/erase.h"
 #include "task/long_walk.h"
 

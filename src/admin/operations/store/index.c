@@ -2,7 +2,7 @@
 /* The index of texts: how much there is of it, and making it anew. */
 #include <unistd.h>
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "base/thread.h"
 #include "mailbox/fts/text_index.h"
 

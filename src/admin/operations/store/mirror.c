@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The operations and the metric of mirrors, and the rule that keeps operations from changing a copy. */
 #include "admin/audit/audit.h"
+#include "admin/core/declaration.h"
 #include "admin/health/mirrors.h"
-#include "admin/metrics-private.h"
-#include "admin/operations/declaration.h"
+#include "admin/operations/metrics-private.h"
 #include "base/metric_ids.h"
 
 static bool changes_store(const struct ph_admin_request *request)

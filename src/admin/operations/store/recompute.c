@@ -4,7 +4,7 @@
  * Accounts that are over quota are listed: a limit was lowered, or
  * several servers let mail in at once.
  */
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
 #include "mailbox/counts/counts.h"
 #include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"

@@ -4,8 +4,8 @@
  * `check`. Turns their findings into list items and log events, and their counts into progress reports and the result.
  */
 #include "task/repair/repair.h"
-#include "admin/operations/operations-private.h"
-#include "admin/operations/time_range.h"
+#include "admin/core/time_range.h"
+#include "admin/operations/functions.h"
 #include "mailbox/counts/counts.h"
 #include "task/long_walk.h"
 #include "task/repair/fix_pop3.h"

@@ -2,20 +2,10 @@
 /* The source's side of `posthouse store migrate`. The content is a request of migrate/store/migration.h. */
 #include "admin/operations/store/store_read.h"
 
-#include "admin/operations/operations-private.h"
+#include "admin/operations/functions.h"
+#include "admin/recovery/recovery.h"
 
 enum { REQUEST_BYTES_MAX = 128 * 1024 };
-
-struct ph_migration_store ph_admin_migration_store(const struct ph_admin *admin, struct ph_arena *arena)
-{
-    return (struct ph_migration_store){.db = admin->db,
-                                       .blobs = admin->blobs,
-                                       .mailboxes = admin->mailboxes,
-                                       .queue = admin->queue,
-                                       .clock = admin->clock,
-                                       .spool_directory =
-                                           ph_arena_printf(arena, "%s/spool", admin->data_dir)};
-}
 
 int ph_op_store_read(struct ph_operation *op)
 {

@@ -3,8 +3,8 @@
 #ifndef PH_APP_CLI_BACKUP_H
 #define PH_APP_CLI_BACKUP_H
 
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
+#include "app/storage/channel.h"
 #include "task/backup/backup.h"
 
 /* Chooses a generation of the call's directory: by --generation, by --at, or the newest. */
@@ -40,8 +40,5 @@ void ph_cli_backup_print_counts(const struct ph_cli_call *call, const struct ph_
 int ph_cli_backup_make(const struct ph_cli_call *call, const struct ph_config *config);
 int ph_cli_backup_list(const struct ph_cli_call *call);
 int ph_cli_restore_whole(const struct ph_cli_call *call);
-
-/* Lets root become the owner of DATA_DIR, permanently (operation.c). */
-int ph_become_owner(const char *data_dir, struct ph_error *err) PH_MUST_USE;
 
 #endif

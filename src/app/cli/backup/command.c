@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `backup` and `restore`. Verifying and restoring need no store and no server, because those may be lost. */
 #include "app/cli/backup/backup.h"
+#include "app/storage/ask.h"
 
 #include <stdlib.h>
 #include <sysexits.h>
 
-#include "admin/operations/time_range.h"
+#include "admin/core/time_range.h"
 #include "app/cli/backup/copy.h"
-#include "app/cli/output/terminal.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
 #include "base/plural.h"
 
 static int refuse(const struct ph_cli_call *call, const char *text)

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/path_error.h"
 #include "blob/segment/store.h"
 

@@ -7,7 +7,7 @@
 #include "app/cli/backup/backup.h"
 #include "app/cli/output/output.h"
 #include "app/cli/output/readable.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/json.h"
 #include "base/plural.h"
 #include "base/rfc3339.h"

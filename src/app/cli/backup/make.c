@@ -15,8 +15,9 @@
 
 #include "admin/health/backup_state.h"
 #include "app/cli/backup/backup.h"
-#include "app/cli/channel.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
+#include "app/storage/ask.h"
+#include "app/storage/channel.h"
 #include "app/storage/layers.h"
 #include "app/storage/site_files.h"
 #include "base/json.h"

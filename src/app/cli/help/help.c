@@ -4,7 +4,7 @@
 #include <sys/ioctl.h>
 
 #include "app/cli/alias.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 
 enum { PIPE_WIDTH = 80, WIDTH_MIN = 40, WIDTH_MAX = 120 };
 /* Where the text of a list's entry begins. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/cli/help/mistake.h"
 
-#include "app/cli/help/suggestion.h"
+#include "app/config/suggestion.h"
 
 /* Adds SUGGESTION to the text of ERR. */
 static int suggest(const struct ph_suggestion *suggestion, struct ph_error *err)

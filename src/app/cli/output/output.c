@@ -14,7 +14,7 @@
 #include "app/cli/output/output_status.h"
 #include "app/cli/output/output_trace.h"
 #include "app/cli/output/readable.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/json.h"
 #include "base/plural.h"
 

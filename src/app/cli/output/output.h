@@ -6,7 +6,7 @@
 #ifndef PH_APP_OUTPUT_H
 #define PH_APP_OUTPUT_H
 
-#include "admin/operations/operations.h"
+#include "admin/core/operations.h"
 #include "app/cli/cli.h"
 
 struct ph_output {

@@ -5,7 +5,7 @@
 
 #include "app/cli/output/output.h"
 #include "app/cli/output/readable.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 
 static void print_scalar(FILE *out, const json_t *value)
 {

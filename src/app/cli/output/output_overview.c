@@ -2,7 +2,7 @@
 #include "app/cli/output/output_overview.h"
 
 #include "app/cli/output/output.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/json.h"
 
 static void print_member(FILE *out, const json_t *item, const char *key)

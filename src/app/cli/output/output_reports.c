@@ -2,7 +2,7 @@
 #include "app/cli/output/output_reports.h"
 
 #include "app/cli/output/output.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/json.h"
 
 /* Returns a text, or the texts of an array separated by commas, as a new string. It is "-" if there is no text. */

@@ -3,7 +3,7 @@
 
 #include <stdbool.h>
 
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/json.h"
 #include "base/plural.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/cli/output/output_trace.h"
 
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 
 enum { EVENT_WIDTH = 10 };
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/cli/output/preview.h"
 
-#include "app/cli/channel.h"
-#include "app/cli/input.h"
 #include "app/cli/output/output.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/transfer/remote.h"
+#include "app/command/input.h"
+#include "app/command/terminal.h"
+#include "app/storage/channel.h"
 #include "base/plural.h"
 
 enum { ROWS_SHOWN = 20 };

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdbool.h>
 
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "base/plural.h"
 
 enum { BAR_WIDTH = 24 };

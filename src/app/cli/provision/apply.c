@@ -9,12 +9,12 @@
 #include <sysexits.h>
 
 #include "admin/operations/provision/provision.h"
-#include "app/cli/input.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/provision/yaml_tree.h"
 #include "app/cli/transfer/list_import.h"
 #include "app/cli/transfer/remote.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/input.h"
+#include "app/command/terminal.h"
 #include "base/mem.h"
 #include "base/plural.h"
 

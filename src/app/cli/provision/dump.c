@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <sysexits.h>
 
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
 #include "app/cli/provision/yaml_tree.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/storage/channel.h"
 #include "base/json.h"
 
 static int take_item(void *file, json_t *item, struct ph_error *err)

@@ -7,12 +7,12 @@
 #include "admin/recovery/restore.h"
 #include "app/cli/backup/backup.h"
 #include "app/cli/output/preview.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/restore/key.h"
 #include "app/cli/restore/replaced.h"
 #include "app/cli/transfer/mirror_recover.h"
 #include "app/cli/transfer/remote.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
 #include "base/json.h"
 
 struct command {

@@ -12,13 +12,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/account/copy_release.h"
 #include "admin/operations/store/store_read.h"
-#include "app/cli/output/terminal.h"
+#include "admin/recovery/copy_release.h"
+#include "admin/recovery/recovery.h"
 #include "app/cli/restore/replaced.h"
 #include "app/cli/side_store.h"
 #include "app/cli/transfer/pass.h"
 #include "app/cli/transfer/remote.h"
+#include "app/command/terminal.h"
 #include "app/storage/layers.h"
 
 /* ---- Releasing a copy ---- */

@@ -14,12 +14,12 @@
 #include <unistd.h>
 
 #include "app/cli/backup/backup.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/restore/copy.h"
 #include "app/cli/restore/key.h"
 #include "app/cli/restore/replaced.h"
 #include "app/cli/transfer/remote.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
 #include "app/server/sandbox.h"
 #include "app/setup/init.h"
 #include "app/storage/site_files.h"

@@ -10,11 +10,11 @@
 #include <unistd.h>
 
 #include "admin/operations/mail/search.h"
-#include "app/cli/input.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/search/search.h"
 #include "app/cli/transfer/remote.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/input.h"
+#include "app/command/terminal.h"
 #include "base/rfc3339.h"
 
 static const enum ph_cli_option criteria_options[] = {

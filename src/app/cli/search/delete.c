@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "admin/operations/mail/search.h"
-#include "app/cli/input.h"
 #include "app/cli/search/search.h"
+#include "app/command/input.h"
 
 struct outcomes {
     json_t *held;

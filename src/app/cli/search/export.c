@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "admin/operations/mail/search.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/search/search.h"
+#include "app/command/terminal.h"
 #include "base/mem.h"
 #include "migrate/format/csv.h"
 

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "app/cli/output/readable.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/search/search.h"
+#include "app/command/terminal.h"
 #include "base/plural.h"
 
 enum { TERMINAL_MS = 200, LINE_MS = 5000 };

@@ -6,8 +6,8 @@
 #ifndef PH_APP_CLI_SEARCH_H
 #define PH_APP_CLI_SEARCH_H
 
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
+#include "app/storage/channel.h"
 
 struct ph_search_state;
 struct ph_search_export;

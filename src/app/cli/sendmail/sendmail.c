@@ -9,7 +9,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "app/cli/output/terminal.h"
+#include "app/command/terminal.h"
 #include "app/config/sendmail_paths.h"
 #include "base/spool_encryption.h"
 #include "smtp/pickup/directory.h"

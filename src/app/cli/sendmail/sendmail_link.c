@@ -9,8 +9,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "app/cli/output/terminal.h"
 #include "app/cli/sendmail/sendmail.h"
+#include "app/command/terminal.h"
 #include "base/mem.h"
 #include "mime/newline.h"
 

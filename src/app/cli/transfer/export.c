@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "admin/account/account_export.h"
-#include "app/cli/channel.h"
 #include "app/cli/output/progress.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/transfer/export.h"
 #include "app/cli/transfer/remote.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
+#include "app/storage/channel.h"
 #include "base/plural.h"
 
 struct export

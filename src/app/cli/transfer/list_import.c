@@ -6,9 +6,9 @@
 #include <sysexits.h>
 
 #include "account/address.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/transfer/remote.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "migrate/format/account_text.h"

@@ -6,8 +6,8 @@
 #ifndef PH_APP_LIST_IMPORT_H
 #define PH_APP_LIST_IMPORT_H
 
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
+#include "app/storage/channel.h"
 
 struct ph_list_import {
     const struct ph_cli_call *call;

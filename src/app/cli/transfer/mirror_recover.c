@@ -6,10 +6,10 @@
 #include <sysexits.h>
 
 #include "admin/recovery/recovery.h"
-#include "app/cli/output/terminal.h"
 #include "app/cli/transfer/old_store.h"
 #include "app/cli/transfer/remote.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
 #include "base/plural.h"
 
 /* ---- Output ---- */

@@ -4,8 +4,8 @@
 #define PH_APP_CLI_MIRROR_RECOVER_H
 
 #include "admin/account/account_inventory.h"
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
+#include "app/storage/channel.h"
 
 struct ph_cli_recovery {
     const struct ph_cli_call *call;

@@ -8,8 +8,9 @@
 #include <unistd.h>
 
 #include "admin/operations/store/store_read.h"
-#include "app/cli/output/terminal.h"
+#include "admin/recovery/recovery.h"
 #include "app/cli/transfer/remote.h"
+#include "app/command/terminal.h"
 #include "base/plural.h"
 
 enum { PROGRESS_MS = 5000 };

@@ -6,8 +6,8 @@
 #ifndef PH_APP_CLI_PASS_H
 #define PH_APP_CLI_PASS_H
 
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
+#include "app/storage/channel.h"
 #include "migrate/store/source_info.h"
 
 struct ph_cli_pass {

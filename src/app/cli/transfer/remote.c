@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "app/cli/input.h"
-#include "app/cli/output/terminal.h"
+#include "app/command/input.h"
+#include "app/command/terminal.h"
 #include "base/mem.h"
 #include "base/text/small_file.h"
 
@@ -101,21 +101,6 @@ int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_accou
 }
 
 /* ---- Texts of others ---- */
-
-json_t *ph_cli_text(const char *text)
-{
-    json_t *value = json_string(text);
-    if (value != NULL) {
-        return value;
-    }
-    char *plain = ph_strdup(text);
-    for (char *at = plain; *at != '\0'; at++) {
-        *at = (char)((unsigned char)*at < 0x80 ? *at : '?');
-    }
-    value = json_string(plain);
-    free(plain);
-    return value;
-}
 
 /* ---- Many accounts ---- */
 

@@ -38,7 +38,4 @@ int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_accou
                        struct ph_buf *password, struct ph_cli_remote *out_remote,
                        struct ph_error *err) PH_MUST_USE;
 
-/* Returns text from another server or its files as a JSON string, even if it is not UTF-8. */
-json_t *ph_cli_text(const char *text);
-
 #endif

@@ -4,9 +4,9 @@
 #include <sys/stat.h>
 #include <sysexits.h>
 
-#include "admin/account/copy_release.h"
+#include "admin/recovery/copy_release.h"
 #include "app/cli/transfer/pass.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
 #include "app/storage/layers.h"
 
 struct run {

@@ -7,10 +7,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "app/cli/channel.h"
 #include "app/cli/cli.h"
-#include "app/cli/output/terminal.h"
-#include "app/config/check_config.h"
+#include "app/command/check_config.h"
+#include "app/command/terminal.h"
+#include "app/storage/channel.h"
 #include "base/plural.h"
 #include "base/utf8.h"
 #include "migrate/format/csv.h"

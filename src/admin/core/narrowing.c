@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/core/narrowing.h"
+
+#include "account/domain_settings.h"
+#include "account/listing.h"
+#include "auth/grant.h"
+#include "store/account/account_index.h"
+
+int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domain, void *ctx))
+{
+    if (!ph_grant_is_limited(op->request->grant)) {
+        return ph_domain_list(op->admin->accounts, each, op, op->err);
+    }
+    int result = PH_OK;
+    for (struct ph_bytes rest = op->request->grant->domains; result == PH_OK && rest.len > 0;) {
+        const struct ph_bytes domain = ph_bytes_next_word(&rest);
+        struct ph_error failure = {0};
+        const int found = ph_domain_check(op->admin->accounts, domain, &failure);
+        if (found == PH_OK) {
+            result = each(domain, op);
+        } else if (found != PH_ENOTFOUND) {
+            result = ph_fail(op->err, found, "%s", failure.text);
+        }
+    }
+    return result;
+}
+
+struct filter {
+    struct ph_operation *op;
+    int (*each)(struct ph_bytes user, void *ctx);
+};
+
+static int pass_covered(struct ph_bytes user, void *ctx)
+{
+    const struct filter *filter = ctx;
+    return ph_bytes_find(user, '@') < user.len && ph_grant_covers(filter->op->request->grant, user)
+               ? filter->each(user, filter->op)
+               : PH_OK;
+}
+
+int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes after,
+                    int (*each)(struct ph_bytes user, void *ctx))
+{
+    if (domain.len > 0 || !ph_grant_is_limited(op->request->grant)) {
+        return ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err);
+    }
+    bool has_index = ph_db_traits(op->admin->db)->is_local;
+    int result = has_index ? PH_OK : ph_store_index_is_complete(op->admin->db, &has_index, op->err);
+    /* Without an index of each domain's users, one scan serves all the domains. */
+    if (result == PH_OK && !has_index) {
+        return ph_user_list_after(op->admin->accounts, domain, after, pass_covered,
+                                  &(struct filter){op, each}, op->err);
+    }
+    for (struct ph_bytes rest = op->request->grant->domains; result == PH_OK && rest.len > 0;) {
+        domain = ph_bytes_next_word(&rest);
+        if (after.len == 0 || ph_bytes_eq(ph_grant_domain_of(after), domain)) {
+            result = ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err);
+            after = PH_BYTES("");
+        }
+    }
+    return result;
+}
+
+int ph_op_each_selected_user(struct ph_operation *op, int (*each)(struct ph_bytes user, void *ctx))
+{
+    struct ph_bytes domain;
+    struct ph_bytes after = {0};
+    int result = ph_op_text_or(op, "domain", PH_BYTES(""), &domain);
+    result = result == PH_OK ? ph_op_text_or(op, "after", PH_BYTES(""), &after) : result;
+    if (result == PH_OK && domain.len > 0) {
+        result = ph_domain_check(op->admin->accounts, domain, op->err);
+    }
+    return result == PH_OK ? ph_op_each_user(op, domain, after, each) : result;
+}
+
+int ph_op_group_user(struct ph_bytes user, void *ctx)
+{
+    const struct ph_bytes domain = ph_domain_of(user);
+    json_t *users = json_object_getn(ctx, (const char *)domain.ptr, domain.len);
+    if (users != NULL) {
+        json_array_append_new(users, ph_op_string(user));
+    }
+    return PH_OK;
+}

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/run.h"
+
+#include "account/address.h"
+#include "account/guards.h"
+#include "account/unclaimed.h"
+#include "account/user_name.h"
+#include "admin/account/interrupted.h"
+#include "admin/audit/audit.h"
+#include "admin/core/declaration.h"
+#include "admin/core/redaction.h"
+#include "admin/operations/functions.h"
+#include "admin/operations/permission.h"
+#include "admin/tasks/task_share.h"
+#include "base/utf8.h"
+
+bool ph_admin_is_bound(struct ph_bytes operation)
+{
+    return ph_bytes_starts(operation, PH_BYTES("account "));
+}
+
+/* Keeps an unset shell variable from widening an operation that destroys data. */
+static int check_empty_arguments(const struct ph_op_declaration *declaration, struct ph_operation *op)
+{
+    for (size_t i = 0; (declaration->flags & PH_OP_NO_EMPTY) != 0 && i < declaration->argument_count; i++) {
+        const struct ph_op_argument *row = &declaration->arguments[i];
+        const json_t *value = row->key == NULL ? NULL : json_object_get(op->request->arguments, row->key);
+        if (json_is_string(value) && json_string_length(value) == 0 &&
+            (row->traits & PH_OP_MAY_BE_EMPTY) == 0) {
+            return ph_fail(op->err, PH_EINVALID, "%s: expected a value, found an empty text", row->key);
+        }
+    }
+    return PH_OK;
+}
+
+/* A server that was frozen has not seen the renames of that time. */
+static int refresh_states(const struct ph_admin *admin, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(admin->accounts);
+    return ph_db_traits(admin->db)->is_local || ph_account_states_are_fresh(states)
+               ? PH_OK
+               : ph_account_states_poll(states, err);
+}
+
+/* A setting that is changed during a rename or a removal would stay with the name. Those commands check for themselves. */
+static int check_settled(const struct ph_op_declaration *declaration, struct ph_operation *op)
+{
+    const struct ph_admin *admin = op->admin;
+    if ((declaration->flags & (PH_OP_EXEMPT | PH_OP_READS | PH_OP_CONTROLS)) != 0 ||
+        admin->accounts == NULL || strcmp(declaration->name, "user add") == 0) {
+        return PH_OK;
+    }
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < declaration->argument_count; i++) {
+        const struct ph_op_argument *row = &declaration->arguments[i];
+        const bool is_name = row->key != NULL && (row->traits & PH_OP_PLAIN) == 0;
+        const char *text =
+            is_name ? json_string_value(json_object_get(op->request->arguments, row->key)) : NULL;
+        struct ph_bytes name;
+        if (text != NULL && ph_address_canonical(ph_bytes_str(text), &op->arena, &name, NULL) == PH_OK) {
+            result = refresh_states(admin, op->err);
+            if (result == PH_OK && ph_interrupted_may_exist(admin)) {
+                result = ph_account_check_settled(admin->accounts, name, op->err);
+            }
+        }
+    }
+    return result;
+}
+
+static void redact_answer(struct ph_operation *op, int result)
+{
+    if (result == PH_OK) {
+        json_t *redacted = ph_redact_value(op->request->grant, op->admin->accounts, op->result);
+        json_decref(op->result);
+        op->result = redacted;
+    } else if (op->err != NULL) {
+        ph_redact_error(op->request->grant, op->admin->accounts, op->err);
+    }
+}
+
+static int run(struct ph_admin *admin, const struct ph_op_declaration *declaration,
+               const struct ph_admin_request *request, const struct ph_admin_sink *sink, json_t **out_result,
+               struct ph_error *err)
+{
+    struct ph_operation op = {
+        .admin = admin,
+        .request = request,
+        .sink = sink,
+        .result = json_object(),
+        .err = err,
+        .told_ms = ph_mono_ms(admin->clock),
+    };
+    ph_arena_init(&op.arena, 0);
+    uint64_t began_us = ph_mono_us(admin->clock);
+    struct ph_span_scope scope;
+    ph_span_enter(&scope, admin->log);
+    struct ph_audit_entry entry;
+    ph_audit_begin(admin, request, &entry);
+    int result = ph_admin_check(admin, request, err);
+    result = result == PH_OK ? ph_op_check_standby(&op) : result;
+    result = result == PH_OK ? check_empty_arguments(declaration, &op) : result;
+    result = result == PH_OK ? check_settled(declaration, &op) : result;
+    const uint64_t mark =
+        admin->accounts == NULL ? 0 : ph_account_states_mark(ph_accounts_states(admin->accounts));
+    result = result == PH_OK ? ph_op_function(declaration)(&op) : result;
+    if (result == PH_OK && admin->accounts != NULL) {
+        ph_op_warn(&op, ph_guards_warning(admin->accounts, mark));
+    }
+    ph_audit_end(admin, &entry, result, op.result);
+    if (ph_grant_is_limited(request->grant)) {
+        redact_answer(&op, result);
+    }
+    ph_span_leave(&scope, "admin", request->operation, result != PH_OK);
+    /* This counts requests from the admin socket, from HTTP, and from the server itself. */
+    ph_metrics_count_command(admin->pool == NULL ? NULL : ph_pool_metrics(admin->pool), "admin",
+                             ph_op_number(declaration), result != PH_OK, ph_mono_us(admin->clock) - began_us);
+    ph_arena_fini(&op.arena);
+    if (result == PH_OK) {
+        *out_result = op.result;
+    } else {
+        json_decref(op.result);
+    }
+    return result;
+}
+
+/* If an address in ARGUMENTS is stored in another case, sets *OUT_COPY to arguments that have the stored spelling. */
+static int respell(const struct ph_admin *admin, const struct ph_op_declaration *declaration,
+                   const json_t *arguments, json_t **out_copy, struct ph_error *err)
+{
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    for (size_t i = 0; result == PH_OK && admin->accounts != NULL && i < declaration->argument_count; i++) {
+        const struct ph_op_argument *row = &declaration->arguments[i];
+        const bool is_name = row->key != NULL && (row->traits & (PH_OP_PLAIN | PH_OP_SECRET)) == 0;
+        struct ph_bytes given =
+            ph_bytes_str(is_name ? json_string_value(json_object_get(arguments, row->key)) : NULL);
+        if (ph_utf8_is_ascii(given) || ph_address_canonical(given, &arena, &given, NULL) != PH_OK) {
+            continue;
+        }
+        struct ph_bytes stored = given;
+        result = ph_address_respell(admin->accounts, &stored, &arena, err);
+        if (result == PH_OK && !ph_bytes_eq(stored, given)) {
+            *out_copy = *out_copy != NULL ? *out_copy : json_deep_copy(arguments);
+            json_object_set_new(*out_copy, row->key, ph_op_string(stored));
+        }
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
+                 const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
+{
+    *out_result = NULL;
+    const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
+    if (declaration == NULL || !declaration->has_function) {
+        return ph_fail(err, PH_EINVALID, "no such operation: %.60s", request->operation);
+    }
+    json_t *arguments = NULL;
+    int result = respell(admin, declaration, request->arguments, &arguments, err);
+    struct ph_admin_request respelled = *request;
+    respelled.arguments = arguments;
+    result = result == PH_OK
+                 ? run(admin, declaration, arguments != NULL ? &respelled : request, sink, out_result, err)
+                 : result;
+    json_decref(arguments);
+    return result;
+}
+
+static int no_item(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)ctx;
+    (void)item;
+    return ph_fail(err, PH_EBUG, "unexpected output while validating a task");
+}
+
+int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_t *arguments,
+                      struct ph_error *err)
+{
+    const struct ph_op_declaration *task = ph_op_declaration(operation);
+    if (task == NULL || (task->flags & PH_OP_TASK) == 0) {
+        return ph_fail(err, PH_EINVALID, "this operation cannot run as a task: %.60s", operation);
+    }
+    const char *name;
+    json_t *value;
+    json_object_foreach((json_t *)(uintptr_t)arguments, name, value)
+    {
+        if (!ph_op_has_trait(task, name, PH_OP_ANY_ROLE) && strcmp(name, PH_TASK_DOMAINS) != 0) {
+            return ph_fail(err, PH_EINVALID, "%s does not accept \"%.60s\"", operation, name);
+        }
+    }
+    const struct ph_admin_request request = {.operation = operation, .arguments = arguments};
+    const struct ph_admin_sink sink = {.item = no_item};
+    struct ph_operation op = {.admin = admin,
+                              .request = &request,
+                              .sink = &sink,
+                              .result = json_object(),
+                              .err = err,
+                              .is_rehearsal = true};
+    ph_arena_init(&op.arena, 0);
+    int result = check_empty_arguments(task, &op);
+    result = result == PH_OK ? ph_op_function(task)(&op) : result;
+    ph_arena_fini(&op.arena);
+    json_decref(op.result);
+    return result;
+}
