@@ -69,10 +69,9 @@ static void add_texts(const struct ph_account_job *job, const struct ph_record_k
 
 static int read_texts(const struct ph_account_job *job, const struct ph_record_kind *kind, json_t *texts)
 {
-    json_t *value = NULL;
+    json_auto_t *value = NULL;
     const int result = ph_account_show_kind(job, kind->id, &value);
     add_texts(job, kind, value, texts);
-    json_decref(value);
     return result;
 }
 
@@ -174,7 +173,7 @@ int ph_account_check_own_settings(const struct ph_account_job *job)
 
 void ph_account_show_authors(const struct ph_account_job *job, json_t *shown)
 {
-    json_t *texts = texts_of_shown(job, shown);
+    json_auto_t *texts = texts_of_shown(job, shown);
     json_t *authors = json_object();
     const char *name = NULL;
     json_t *text = NULL;
@@ -186,7 +185,6 @@ void ph_account_show_authors(const struct ph_account_job *job, json_t *shown)
         }
     }
     json_object_set_new(shown, ph_record_kind(PH_RULE_AUTHOR)->name, authors);
-    json_decref(texts);
 }
 
 int ph_account_restore_authors(const struct ph_account_job *job, const json_t *shown)

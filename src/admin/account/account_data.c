@@ -9,6 +9,7 @@
 #include "admin/account/account_authors.h"
 #include "admin/account/rule_types.h"
 #include "auth/credential/valid_after.h"
+#include "base/local.h"
 #include "base/thread.h"
 #include "store/account/user.h"
 
@@ -68,8 +69,8 @@ static int remove_state(struct ph_kind_run *run)
 static int move_state(struct ph_kind_run *run)
 {
     struct ph_bytes value;
-    const int result = get_state(run, &value) ? set_state(run, run->to, value) : PH_OK;
-    return result == PH_OK ? remove_state(run) : result;
+    PH_TRY(get_state(run, &value) ? set_state(run, run->to, value) : PH_OK);
+    return remove_state(run);
 }
 
 static int restore_flag(struct ph_kind_run *run, const json_t *value)
@@ -222,29 +223,28 @@ int ph_account_restore_settings(const struct ph_account_job *job, const json_t *
 {
     struct ph_kind_run run = run_of(job, PH_ACCOUNT_SHOW);
     struct ph_kind_steps steps;
-    int result = PH_OK;
     run.value = out_skipped;
-    for (size_t at = 0; result == PH_OK && select_next(&run, &at, &steps);) {
+    for (size_t at = 0; select_next(&run, &at, &steps);) {
         const json_t *value = json_object_get(shown, run.member.name);
         if (run.member.restore == PH_RESTORE_SETTING && value != NULL && !json_is_null(value)) {
-            result = apply_plan(&run, steps.restore(&run, value));
+            PH_TRY(apply_plan(&run, steps.restore(&run, value)));
         }
     }
-    return result == PH_OK ? ph_account_restore_authors(job, shown) : result;
+    return ph_account_restore_authors(job, shown);
 }
 
 int ph_account_clear(const struct ph_account_job *job, enum ph_account_event event, json_t *out)
 {
     struct ph_kind_run run = run_of(job, event);
     struct ph_kind_steps steps;
-    int result = event == PH_ACCOUNT_LOCKDOWN && !job->is_dry_run
-                     ? ph_valid_after_set_now(job->admin->accounts, job->user, job->err)
-                     : PH_OK;
-    result = result == PH_OK ? list_members(&run, out) : result;
-    for (size_t at = 0; result == PH_OK && !job->is_dry_run && select_next(&run, &at, &steps);) {
-        result = apply_plan(&run, steps.remove(&run));
+    if (event == PH_ACCOUNT_LOCKDOWN && !job->is_dry_run) {
+        PH_TRY(ph_valid_after_set_now(job->admin->accounts, job->user, job->err));
     }
-    return result;
+    PH_TRY(list_members(&run, out));
+    for (size_t at = 0; !job->is_dry_run && select_next(&run, &at, &steps);) {
+        PH_TRY(apply_plan(&run, steps.remove(&run)));
+    }
+    return PH_OK;
 }
 
 int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass, struct ph_bytes to)
@@ -300,14 +300,9 @@ int ph_account_remove(const struct ph_account_job *job, json_t *out)
         return remove_account(job, out, false);
     }
     const bool is_repeat = ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user, NULL, NULL);
-    int result = is_repeat ? PH_OK : ph_store_user_check(job->admin->db, job->user, job->err);
-    result = result == PH_OK
-                 ? ph_account_state_set(states, PH_ACCOUNT_REMOVING, job->user, PH_BYTES("1"), job->err)
-                 : result;
-    if (result != PH_OK) {
-        return result;
-    }
-    result = remove_account(job, out, is_repeat);
+    PH_TRY(is_repeat ? PH_OK : ph_store_user_check(job->admin->db, job->user, job->err));
+    PH_TRY(ph_account_state_set(states, PH_ACCOUNT_REMOVING, job->user, PH_BYTES("1"), job->err));
+    int result = remove_account(job, out, is_repeat);
     result = result == PH_OK ? ph_account_salt_name(job) : result;
     /* A hold that was placed during the removal makes a step fail, and ends it. */
     struct ph_error hold = {0};
@@ -363,15 +358,14 @@ int ph_account_prepare_name(const struct ph_account_job *job)
     struct ph_account_states *states = ph_accounts_states(accounts);
     struct ph_former_holders former;
     /* Another server may have removed the user less than a poll ago. */
-    int result = ph_account_learn_changes(job->admin, job->err);
-    if (result != PH_OK || job->is_dry_run ||
-        !ph_account_state_get(states, PH_ACCOUNT_HOLDERS, job->user, NULL, NULL) ||
+    PH_TRY(ph_account_learn_changes(job->admin, job->err));
+    if (job->is_dry_run || !ph_account_state_get(states, PH_ACCOUNT_HOLDERS, job->user, NULL, NULL) ||
         ph_accounts_is_shared_with_james(accounts) ||
         ph_account_state_get(states, PH_ACCOUNT_RENAMED, job->user, NULL, NULL) ||
         ph_account_check_settled(accounts, job->user, NULL) != PH_OK) {
-        return result;
+        return PH_OK;
     }
-    result = ph_store_user_check(job->admin->db, job->user, job->err);
+    int result = ph_store_user_check(job->admin->db, job->user, job->err);
     if (result != PH_ENOTFOUND) {
         return result;
     }

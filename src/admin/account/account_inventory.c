@@ -3,6 +3,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 
 /* ---- Reading ---- */
@@ -185,8 +186,8 @@ static void match_by(struct ph_inventory *one, struct ph_inventory *other, unsig
         (criteria & BY_MAILBOX) != 0 ? PH_INVENTORY_SAME_MAILBOX : PH_INVENTORY_OTHER_MAILBOX;
     size_t left_count = 0;
     size_t right_count = 0;
-    struct candidate *left = sort_unmatched(one, criteria, &left_count);
-    struct candidate *right = sort_unmatched(other, criteria, &right_count);
+    PH_LOCAL_HEAP struct candidate *left = sort_unmatched(one, criteria, &left_count);
+    PH_LOCAL_HEAP struct candidate *right = sort_unmatched(other, criteria, &right_count);
     for (size_t i = 0, j = 0; i < left_count && j < right_count;) {
         const int order = compare_candidates(&left[i], &right[j]);
         if (order == 0) {
@@ -196,8 +197,6 @@ static void match_by(struct ph_inventory *one, struct ph_inventory *other, unsig
         i += order <= 0 ? 1 : 0;
         j += order >= 0 ? 1 : 0;
     }
-    free(left);
-    free(right);
 }
 
 void ph_inventory_match(struct ph_inventory *one, struct ph_inventory *other)

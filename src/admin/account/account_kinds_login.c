@@ -17,14 +17,15 @@
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
 #include "auth/credential/valid_after.h"
+#include "base/local.h"
 
 /* ---- Display name ---- */
 
 static int list_display_name(struct ph_kind_run *run)
 {
     struct ph_bytes name = {0};
-    const int result = ph_user_display_name(run->admin->accounts, run->user, run->arena, &name, run->err);
-    return result == PH_OK ? ph_kind_put(run, ph_op_string(name)) : result;
+    PH_TRY(ph_user_display_name(run->admin->accounts, run->user, run->arena, &name, run->err));
+    return ph_kind_put(run, ph_op_string(name));
 }
 
 static int restore_display_name(struct ph_kind_run *run, const json_t *value)
@@ -56,13 +57,11 @@ static int restore_limits(struct ph_kind_run *run, const json_t *value)
 static int list_subject(struct ph_kind_run *run)
 {
     struct ph_subject bound = {0};
-    const int result = ph_subject_get(run->admin->accounts, run->user, run->arena, &bound, run->err);
-    return result != PH_OK
-               ? result
-               : ph_kind_put(run, bound.subject.len == 0
-                                      ? json_null()
-                                      : json_pack("{s:o, s:o}", "subject", ph_op_string(bound.subject),
-                                                  "issuer", ph_op_string(bound.issuer)));
+    PH_TRY(ph_subject_get(run->admin->accounts, run->user, run->arena, &bound, run->err));
+    return ph_kind_put(run, bound.subject.len == 0
+                                ? json_null()
+                                : json_pack("{s:o, s:o}", "subject", ph_op_string(bound.subject), "issuer",
+                                            ph_op_string(bound.issuer)));
 }
 
 static int restore_subject(struct ph_kind_run *run, const json_t *value)
@@ -70,17 +69,17 @@ static int restore_subject(struct ph_kind_run *run, const json_t *value)
     const struct ph_subject bound = {ph_kind_text(json_object_get(value, "issuer")),
                                      ph_kind_text(json_object_get(value, "subject"))};
     struct ph_accounts *accounts = run->admin->accounts;
-    int result = ph_subject_set(accounts, run->user, &bound, run->err);
+    const int result = ph_subject_set(accounts, run->user, &bound, run->err);
     if (result != PH_ECONFLICT) {
         return result;
     }
     json_array_append_new(run->value, json_sprintf("%s: %s", run->member.name, run->err->text));
     /* A restored account has its old key again, and with it the binding that outlived its removal. */
     struct ph_subject present = {0};
-    result = ph_subject_get(accounts, run->user, run->arena, &present, run->err);
-    return result == PH_OK && ph_bytes_eq(present.subject, bound.subject)
+    PH_TRY(ph_subject_get(accounts, run->user, run->arena, &present, run->err));
+    return ph_bytes_eq(present.subject, bound.subject)
                ? ph_subject_set(accounts, run->user, &(struct ph_subject){0}, run->err)
-               : result;
+               : PH_OK;
 }
 
 static int list_valid_after(struct ph_kind_run *run)
@@ -92,23 +91,19 @@ static int list_valid_after(struct ph_kind_run *run)
 static int restore_valid_after(struct ph_kind_run *run, const json_t *value)
 {
     uint64_t after_us = 0;
-    const int result = ph_time_parse(run->member.name, ph_arena_strdup(run->arena, ph_kind_text(value)),
-                                     run->admin->clock, false, &after_us, run->err);
-    return result == PH_OK
-               ? ph_valid_after_restore(run->admin->accounts, run->user, after_us / 1000000, run->err)
-               : result;
+    PH_TRY(ph_time_parse(run->member.name, ph_arena_strdup(run->arena, ph_kind_text(value)),
+                         run->admin->clock, false, &after_us, run->err));
+    return ph_valid_after_restore(run->admin->accounts, run->user, after_us / 1000000, run->err);
 }
 
 static int list_last_login(struct ph_kind_run *run)
 {
     struct ph_last_login login = {0};
-    const int result = ph_last_login_get(run->admin->accounts, run->user, run->arena, &login, run->err);
-    return result != PH_OK
-               ? result
-               : ph_kind_put(run, login.unix_ms == 0
-                                      ? json_null()
-                                      : json_pack("{s:o, s:o}", "time", ph_op_date((int64_t)login.unix_ms),
-                                                  "protocol", ph_op_string(login.protocol)));
+    PH_TRY(ph_last_login_get(run->admin->accounts, run->user, run->arena, &login, run->err));
+    return ph_kind_put(run, login.unix_ms == 0
+                                ? json_null()
+                                : json_pack("{s:o, s:o}", "time", ph_op_date((int64_t)login.unix_ms),
+                                            "protocol", ph_op_string(login.protocol)));
 }
 
 static int remove_last_login(struct ph_kind_run *run)
@@ -141,10 +136,10 @@ static int list_role(struct ph_kind_run *run)
 static int remove_role(struct ph_kind_run *run)
 {
     struct ph_role role;
-    const int result = ph_account_learn_changes(run->admin, run->err);
-    return result == PH_OK && ph_role_get(run->admin->accounts, run->user, run->arena, &role)
+    PH_TRY(ph_account_learn_changes(run->admin, run->err));
+    return ph_role_get(run->admin->accounts, run->user, run->arena, &role)
                ? ph_role_set(run->admin->accounts, run->user, NULL, run->err)
-               : result;
+               : PH_OK;
 }
 
 /* ---- Second factor ---- */
@@ -261,16 +256,15 @@ static int list_forwards(struct ph_kind_run *run)
 
 static int remove_forwards(struct ph_kind_run *run)
 {
-    json_t *targets = json_array();
+    json_auto_t *targets = json_array();
     struct ph_mapping forward = {.source = ph_user_address(run->admin->accounts, run->user, run->arena),
                                  .type = PH_MAPPING_FORWARD};
-    int result = each_forward(run, targets);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(targets); i++) {
+    PH_TRY(each_forward(run, targets));
+    for (size_t i = 0; i < json_array_size(targets); i++) {
         forward.target = ph_kind_text(json_array_get(targets, i));
-        result = ph_reference_remove(run->admin->accounts, &forward, run->err);
+        PH_TRY(ph_reference_remove(run->admin->accounts, &forward, run->err));
     }
-    json_decref(targets);
-    return result;
+    return PH_OK;
 }
 
 /* This also moves the mappings that lead to the user. */
@@ -289,14 +283,11 @@ static int find_references(struct ph_kind_run *run)
         return PH_OK;
     }
     run->has_references = true;
-    const int result =
-        run->event == PH_ACCOUNT_SHOW
-            ? ph_references_find_exact(admin->accounts, address, run->arena, &run->references, run->err)
-            : ph_references_find(admin->accounts, address, admin->subaddress_separator, run->arena,
-                                 &run->references, run->err);
-    return result == PH_OK
-               ? ph_references_add_indirect(admin->accounts, address, run->arena, run->references, run->err)
-               : result;
+    PH_TRY(run->event == PH_ACCOUNT_SHOW
+               ? ph_references_find_exact(admin->accounts, address, run->arena, &run->references, run->err)
+               : ph_references_find(admin->accounts, address, admin->subaddress_separator, run->arena,
+                                    &run->references, run->err));
+    return ph_references_add_indirect(admin->accounts, address, run->arena, run->references, run->err);
 }
 
 static bool is_of_member(const struct ph_kind_run *run, const struct ph_mapping *mapping)
@@ -309,24 +300,24 @@ static bool is_of_member(const struct ph_kind_run *run, const struct ph_mapping 
 
 static int list_references(struct ph_kind_run *run)
 {
-    const int result = find_references(run);
-    for (const struct ph_reference *at = run->references; result == PH_OK && at != NULL; at = at->next) {
+    PH_TRY(find_references(run));
+    for (const struct ph_reference *at = run->references; at != NULL; at = at->next) {
         if (is_of_member(run, &at->mapping)) {
             json_array_append_new(run->value, ph_op_string(at->mapping.source));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int remove_references(struct ph_kind_run *run)
 {
-    int result = find_references(run);
-    for (const struct ph_reference *at = run->references; result == PH_OK && at != NULL; at = at->next) {
-        result = is_of_member(run, &at->mapping)
-                     ? ph_reference_remove(run->admin->accounts, &at->mapping, run->err)
-                     : PH_OK;
+    PH_TRY(find_references(run));
+    for (const struct ph_reference *at = run->references; at != NULL; at = at->next) {
+        if (is_of_member(run, &at->mapping)) {
+            PH_TRY(ph_reference_remove(run->admin->accounts, &at->mapping, run->err));
+        }
     }
-    return result;
+    return PH_OK;
 }
 
 const struct ph_kind_steps ph_login_steps[] = {

@@ -4,6 +4,7 @@
 #include "admin/account/account_kind-private.h"
 #include "admin/core/operations-private.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "db/sending.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/shares.h"
@@ -23,12 +24,11 @@
 static int remove_mailboxes(struct ph_kind_run *run)
 {
     static const char *const suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < sizeof suffixes / sizeof suffixes[0]; i++) {
-        result = ph_mailbox_delete_all(run->admin->mailboxes, &run->access,
-                                       ph_hidden_user(run->user, suffixes[i], run->arena), run->err);
+    for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
+        PH_TRY(ph_mailbox_delete_all(run->admin->mailboxes, &run->access,
+                                     ph_hidden_user(run->user, suffixes[i], run->arena), run->err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int list_holds(struct ph_kind_run *run)
@@ -39,9 +39,8 @@ static int list_holds(struct ph_kind_run *run)
 /* The account's own holds go by its key. Those of its domain are copied if it leaves the domain. */
 static int move_holds(struct ph_kind_run *run)
 {
-    const int result = ph_account_learn_changes(run->admin, run->err);
-    return result == PH_OK ? ph_holds_follow_rename(run->admin->accounts, run->user, run->to, run->err)
-                           : result;
+    PH_TRY(ph_account_learn_changes(run->admin, run->err));
+    return ph_holds_follow_rename(run->admin->accounts, run->user, run->to, run->err);
 }
 
 static int remove_subscriptions(struct ph_kind_run *run)
@@ -56,13 +55,12 @@ static void add_share(struct ph_kind_run *run, const char *role, struct ph_bytes
                       unsigned rights)
 {
     char letters[PH_RIGHTS_TEXT_MAX];
-    struct ph_buf name = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(name, SIZE_MAX);
     ph_rights_format(rights, false, letters);
     ph_mailbox_name_format(mailbox, ph_mailboxes_separator(run->admin->mailboxes), &name);
     json_array_append_new(run->value,
                           json_pack("{s:o, s:o, s:s}", "mailbox", ph_op_string(ph_buf_view(&name)), role,
                                     ph_op_string(who), "rights", letters));
-    ph_buf_fini(&name);
 }
 
 static int add_name(const struct ph_mailbox *mailbox, void *ctx)
@@ -73,21 +71,20 @@ static int add_name(const struct ph_mailbox *mailbox, void *ctx)
 
 static int list_shares(struct ph_kind_run *run)
 {
-    json_t *names = json_array();
-    int result = ph_mailbox_list(run->admin->mailboxes, &run->access, run->user, add_name, names, run->err);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(names); i++) {
+    json_auto_t *names = json_array();
+    PH_TRY(ph_mailbox_list(run->admin->mailboxes, &run->access, run->user, add_name, names, run->err));
+    for (size_t i = 0; i < json_array_size(names); i++) {
         const struct ph_bytes name = ph_kind_text(json_array_get(names, i));
         struct ph_acl_entry *entries = NULL;
         size_t count = 0;
-        result = ph_acl_get(run->admin->mailboxes, &run->access, run->user, name, run->arena, &entries,
-                            &count, run->err);
+        const int result = ph_acl_get(run->admin->mailboxes, &run->access, run->user, name, run->arena,
+                                      &entries, &count, run->err);
         for (size_t k = 1; result == PH_OK && k < count; k++) { /* the first is the owner */
             add_share(run, "with", entries[k].identifier, name, entries[k].rights);
         }
-        result = result == PH_ENOTFOUND ? PH_OK : result;
+        PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
     }
-    json_decref(names);
-    return result;
+    return PH_OK;
 }
 
 struct received {
@@ -144,15 +141,14 @@ static int list_quota(struct ph_kind_run *run)
 
 static int restore_quota(struct ph_kind_run *run, const json_t *value)
 {
-    int result = PH_OK;
-    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         const json_t *limit = json_object_get(value, limit_names[type]);
         const uint64_t max =
             json_is_integer(limit) ? (uint64_t)json_integer_value(limit) : PH_QUOTA_UNLIMITED;
-        result = ph_quota_set(run->admin->mailboxes, &run->access, PH_QUOTA_USER, run->user, type,
-                              limit == NULL ? NULL : &max, run->err);
+        PH_TRY(ph_quota_set(run->admin->mailboxes, &run->access, PH_QUOTA_USER, run->user, type,
+                            limit == NULL ? NULL : &max, run->err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int remove_quota(struct ph_kind_run *run)
@@ -165,9 +161,8 @@ static int remove_quota(struct ph_kind_run *run)
 static int list_vacation(struct ph_kind_run *run)
 {
     struct ph_vacation vacation = {0};
-    const int result =
-        ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err);
-    return result == PH_OK ? ph_kind_put(run, json_boolean(vacation.is_enabled)) : result;
+    PH_TRY(ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err));
+    return ph_kind_put(run, json_boolean(vacation.is_enabled));
 }
 
 static int remove_vacation(struct ph_kind_run *run)
@@ -239,36 +234,33 @@ static int list_redirects(struct ph_kind_run *run)
 /* The scripts are kept as evidence. */
 static int stop_scripts(struct ph_kind_run *run)
 {
-    json_t *found = json_array();
-    int result = find_in_scripts(run, found);
-    if (result == PH_OK && json_array_size(found) > 0) {
-        result = ph_scripts_activate(run->admin->mailboxes, &run->access, run->user, PH_BYTES(""), run->err);
+    json_auto_t *found = json_array();
+    PH_TRY(find_in_scripts(run, found));
+    if (json_array_size(found) > 0) {
+        return ph_scripts_activate(run->admin->mailboxes, &run->access, run->user, PH_BYTES(""), run->err);
     }
-    json_decref(found);
-    return result;
+    return PH_OK;
 }
 
 static int list_auto_replies(struct ph_kind_run *run)
 {
     struct ph_vacation vacation = {0};
-    const int result =
-        ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err);
-    if (result == PH_OK && vacation.is_enabled) {
+    PH_TRY(ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err));
+    if (vacation.is_enabled) {
         json_array_append_new(run->value, json_pack("{s:s}", "kind", "vacation"));
     }
-    return result == PH_OK ? find_in_scripts(run, run->value) : result;
+    return find_in_scripts(run, run->value);
 }
 
 static int stop_auto_replies(struct ph_kind_run *run)
 {
     struct ph_vacation vacation = {0};
-    int result =
-        ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err);
-    if (result == PH_OK && vacation.is_enabled) {
+    PH_TRY(ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err));
+    if (vacation.is_enabled) {
         vacation.is_enabled = false;
-        result = ph_vacation_set(run->admin->mailboxes, &run->access, run->user, &vacation, run->err);
+        PH_TRY(ph_vacation_set(run->admin->mailboxes, &run->access, run->user, &vacation, run->err));
     }
-    return result == PH_OK ? stop_scripts(run) : result;
+    return stop_scripts(run);
 }
 
 /* ---- JMAP ---- */

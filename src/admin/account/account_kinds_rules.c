@@ -4,6 +4,7 @@
 #include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/account/rule_cleanup.h"
+#include "base/local.h"
 
 struct selection {
     struct ph_rule_job job;
@@ -39,7 +40,7 @@ static struct ph_rule *find_rules(const struct ph_kind_run *run, const struct se
 static int list_rules(struct ph_kind_run *run)
 {
     const struct selection s = selection_of(run);
-    json_t *items = ph_rule_items(&s.job, s.type, find_rules(run, &s));
+    json_auto_t *items = ph_rule_items(&s.job, s.type, find_rules(run, &s));
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
         json_object_del(item, s.type->fields[s.part].name);
@@ -50,7 +51,6 @@ static int list_rules(struct ph_kind_run *run)
         const bool is_text = json_object_size(item) == 2; /* "author" comes last */
         json_array_append(run->value, is_text ? json_object_iter_value(json_object_iter(item)) : item);
     }
-    json_decref(items);
     return PH_OK;
 }
 
@@ -73,13 +73,10 @@ static int restore_rule(const struct selection *s, const json_t *item)
     struct ph_rule rule = {s->account, s->account, PH_BYTES(PH_RULE_YES),
                            .author = ph_author_parse(ph_kind_text(json_object_get(item, "author")))};
     struct ph_former_holders former;
-    int result = ph_rule_parse(&s->job, &s->type->fields[other], member(s, item, other),
-                               is_subject ? &rule.key : &rule.subject);
-    if (result == PH_OK && s->type->parse_value != NULL) {
-        result = s->type->parse_value(&s->job, member(s, item, PH_RULE_VALUE), &rule);
-    }
-    if (result != PH_OK) {
-        return result;
+    PH_TRY(ph_rule_parse(&s->job, &s->type->fields[other], member(s, item, other),
+                         is_subject ? &rule.key : &rule.subject));
+    if (s->type->parse_value != NULL) {
+        PH_TRY(s->type->parse_value(&s->job, member(s, item, PH_RULE_VALUE), &rule));
     }
     /* The backup has only the name of a journal, which must not lead to another person. */
     ph_identity_former(ph_accounts_states(accounts), ph_rule_name_of(&s->job, rule.value), s->job.arena,
@@ -112,13 +109,12 @@ static int restore_rules(struct ph_kind_run *run, const json_t *items)
 static int copy_rules(struct ph_kind_run *run)
 {
     const struct selection s = selection_of(run);
-    int result = PH_OK;
-    for (struct ph_rule *rule = ph_rules_with(&s.job, s.type->kind, PH_RULE_SUBJECT, run->user);
-         result == PH_OK && rule != NULL; rule = rule->next) {
+    for (struct ph_rule *rule = ph_rules_with(&s.job, s.type->kind, PH_RULE_SUBJECT, run->user); rule != NULL;
+         rule = rule->next) {
         rule->subject = run->to;
-        result = ph_rule_set(run->admin->accounts, s.type->kind, rule, run->err);
+        PH_TRY(ph_rule_set(run->admin->accounts, s.type->kind, rule, run->err));
     }
-    return result;
+    return PH_OK;
 }
 
 const struct ph_kind_steps ph_rule_steps = {0, list_rules, remove_rules, copy_rules, NULL, restore_rules};

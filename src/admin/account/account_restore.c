@@ -8,6 +8,7 @@
 #include "admin/account/account_data.h"
 #include "admin/account/account_import.h"
 #include "admin/account/user_record.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "migrate/import_wire.h"
 
@@ -119,7 +120,7 @@ static int read_batch(struct run *run, struct ph_error *err)
     const struct ph_admin_sink sink = {run, take_message, take_content};
     const struct ph_admin_peer *backup = &run->restore->backup;
     json_t *only = json_array();
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     for (size_t i = run->next_missing; i < run->missing.count && json_array_size(only) < BATCH_MESSAGES;
          i++) {
         json_array_append_new(only, json_integer((json_int_t)run->missing.items[i]->uid));
@@ -129,11 +130,10 @@ static int read_batch(struct run *run, struct ph_error *err)
                                   (json_int_t)run->missing.items[run->next_missing]->uid - 1, "only", only);
     ph_spool_clear(&run->batch);
     run->batch_count = 0;
-    int result = backup->ask(backup->ctx, "export messages", arguments, NULL, &sink, &answer, err);
-    json_decref(answer);
-    return result == PH_OK && run->batch_count == 0
+    PH_TRY(backup->ask(backup->ctx, "export messages", arguments, NULL, &sink, &answer, err));
+    return run->batch_count == 0
                ? ph_fail(err, PH_EUNAVAILABLE, "the copy of the backup changed while it was read")
-               : result;
+               : PH_OK;
 }
 
 static void report_trouble(void *ctx, unsigned index, const char *text)
@@ -173,13 +173,11 @@ static int prepare_mailbox(struct run *run, struct ph_error *err)
 {
     bool exists = false;
     bool ignored = false;
-    int result = run->target.probe(run->target.ctx, run->folder.mailbox, 0, &exists, &ignored, err);
-    if (result == PH_OK && !exists && json_is_true(json_object_get(run->mailbox, "subscribed"))) {
-        result = run->target.subscribe(run->target.ctx, run->folder.mailbox, err);
+    PH_TRY(run->target.probe(run->target.ctx, run->folder.mailbox, 0, &exists, &ignored, err));
+    if (!exists && json_is_true(json_object_get(run->mailbox, "subscribed"))) {
+        PH_TRY(run->target.subscribe(run->target.ctx, run->folder.mailbox, err));
     }
-    return result == PH_OK ? run->target.begin(run->target.ctx, &run->folder, &ignored,
-                                               &(struct ph_import_counts){0}, err)
-                           : result;
+    return run->target.begin(run->target.ctx, &run->folder, &ignored, &(struct ph_import_counts){0}, err);
 }
 
 /* Counts the messages of mailbox INDEX, which start at FIRST, and lists the missing ones. */

@@ -11,6 +11,7 @@
 #include "account/holds.h"
 #include "account/user_move.h"
 #include "admin/account/account_data.h"
+#include "base/local.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/user/move.h"
 #include "mailbox/user/quota.h"
@@ -140,13 +141,13 @@ static int translate(const struct ph_domain_move *move, struct ph_bytes *term)
     }
     const struct ph_bytes address = ph_term_name(job->admin->accounts, *term, job->arena);
     struct ph_bytes members = {0};
-    const int result = address.ptr[0] == '@' ? PH_OK
-                                             : ph_directory_targets(job->admin->accounts, address, job->arena,
-                                                                    &members, job->err);
-    if (result == PH_OK && members.len == 0) {
+    if (address.ptr[0] != '@') {
+        PH_TRY(ph_directory_targets(job->admin->accounts, address, job->arena, &members, job->err));
+    }
+    if (members.len == 0) {
         *term = ph_address_join(ph_bytes_first(*term, term->len - move->from.len - 1), move->to, job->arena);
     }
-    return result;
+    return PH_OK;
 }
 
 /* Reports whether PART of STATE can name something of a local domain. A state of a user's name moves with the user. */
@@ -176,17 +177,16 @@ static int move_state(const struct ph_domain_move *move, const struct ph_record_
 {
     struct ph_rule moved = old;
     struct ph_bytes *const terms[PH_RULE_PARTS] = {&moved.subject, &moved.key, &moved.value};
-    int result = PH_OK;
-    for (unsigned part = 0; result == PH_OK && part < (is_last ? PH_RULE_PARTS : PH_RULE_VALUE); part++) {
-        result = is_local(kind, &old, part) ? translate(move, terms[part]) : PH_OK;
+    for (unsigned part = 0; part < (is_last ? PH_RULE_PARTS : PH_RULE_VALUE); part++) {
+        PH_TRY(is_local(kind, &old, part) ? translate(move, terms[part]) : PH_OK);
     }
     const bool has_new_name = !ph_bytes_eq(moved.subject, old.subject) || !ph_bytes_eq(moved.key, old.key);
-    if (result != PH_OK || (!has_new_name && ph_bytes_eq(moved.value, old.value))) {
-        return result;
+    if (!has_new_name && ph_bytes_eq(moved.value, old.value)) {
+        return PH_OK;
     }
-    result = store(&move->job, kind, &moved);
-    if (result != PH_OK || !has_new_name) {
-        return result;
+    PH_TRY(store(&move->job, kind, &moved));
+    if (!has_new_name) {
+        return PH_OK;
     }
     if (!is_last) {
         /* A user who has moved can still post to a group that has not. */
@@ -209,15 +209,15 @@ static bool moves_with_domain(const struct ph_record_kind *kind)
 
 static int move_states(const struct ph_domain_move *move, bool is_last)
 {
-    int result = ph_account_learn_changes(move->job.admin, move->job.err);
-    for (size_t i = 0; result == PH_OK && i < ph_record_kind_count; i++) {
+    PH_TRY(ph_account_learn_changes(move->job.admin, move->job.err));
+    for (size_t i = 0; i < ph_record_kind_count; i++) {
         const struct ph_record_kind *kind = &ph_record_kinds[i];
         for (const struct ph_rule *state = moves_with_domain(kind) ? list_states(&move->job, kind) : NULL;
-             result == PH_OK && state != NULL; state = state->next) {
-            result = move_state(move, kind, *state, is_last);
+             state != NULL; state = state->next) {
+            PH_TRY(move_state(move, kind, *state, is_last));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- What is stored elsewhere ---- */
@@ -228,29 +228,28 @@ static int copy_quota(const struct ph_domain_move *move)
     const struct ph_access access = {.is_administrator = true};
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     const struct ph_quota_limits *own = &limits[PH_QUOTA_DOMAIN];
-    int result = ph_store_quota_limits_get(job->admin->db, term_of(move->from, job->arena), limits, job->err);
-    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    PH_TRY(ph_store_quota_limits_get(job->admin->db, term_of(move->from, job->arena), limits, job->err));
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (own->is_set[type]) {
-            result = ph_quota_set(job->admin->mailboxes, &access, PH_QUOTA_DOMAIN, move->to, type,
-                                  &own->max[type], job->err);
+            PH_TRY(ph_quota_set(job->admin->mailboxes, &access, PH_QUOTA_DOMAIN, move->to, type,
+                                &own->max[type], job->err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* An account that left the held domain earlier is released with the domain's hold, which it finds by the domain's name. */
 static int move_hold_origins(const struct ph_domain_move *move)
 {
     const struct ph_rule_job *job = &move->job;
-    int result = PH_OK;
     for (struct ph_legal_hold *hold = ph_holds_of(job->admin->accounts, PH_BYTES(""), job->arena);
-         result == PH_OK && hold != NULL; hold = hold->next) {
+         hold != NULL; hold = hold->next) {
         if (ph_bytes_eq(hold->origin, move->from)) {
             hold->origin = move->to;
-            result = ph_hold_add(job->admin->accounts, hold, job->err);
+            PH_TRY(ph_hold_add(job->admin->accounts, hold, job->err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static struct ph_bytes identifier_of(struct ph_bytes group, struct ph_arena *arena)
@@ -314,8 +313,8 @@ int ph_domain_move_finish(const struct ph_domain_move *move, const struct ph_dom
     result = result == PH_OK ? move_group_rights(move, true) : result;
     result = result == PH_OK ? ph_domain_switch_mappings(job->admin->accounts, move->from, move->to, job->err)
                              : result;
-    result = await_servers(move, result == PH_OK ? move_hold_origins(move) : result);
-    result = result == PH_OK ? move_states(move, true) : result;
-    result = result == PH_OK ? note_rename(move, original) : result;
-    return result == PH_OK ? ph_domain_move_forget(job->admin->accounts, move->from, job->err) : result;
+    PH_TRY(await_servers(move, result == PH_OK ? move_hold_origins(move) : result));
+    PH_TRY(move_states(move, true));
+    PH_TRY(note_rename(move, original));
+    return ph_domain_move_forget(job->admin->accounts, move->from, job->err);
 }

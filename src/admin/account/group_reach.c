@@ -4,6 +4,7 @@
 #include "account/address.h"
 #include "account/mapping/references.h"
 #include "admin/account/rule_cleanup.h"
+#include "base/local.h"
 #include "mailbox/acl/group_rights.h"
 
 static void add_name(struct ph_bytes name, void *names)
@@ -20,39 +21,32 @@ static int visit(const struct ph_rule_job *job, const char *address, bool with_s
         add_name(ph_rule_name_of(job, rule->subject), owners);
     }
     struct ph_reference *reference = NULL;
-    const int result =
-        with_subaddresses
-            ? ph_references_find(job->admin->accounts, ph_bytes_str(address),
-                                 job->admin->subaddress_separator, job->arena, &reference, job->err)
-            : ph_references_find_exact(job->admin->accounts, ph_bytes_str(address), job->arena, &reference,
-                                       job->err);
-    for (; result == PH_OK && reference != NULL; reference = reference->next) {
+    PH_TRY(with_subaddresses
+               ? ph_references_find(job->admin->accounts, ph_bytes_str(address),
+                                    job->admin->subaddress_separator, job->arena, &reference, job->err)
+               : ph_references_find_exact(job->admin->accounts, ph_bytes_str(address), job->arena, &reference,
+                                          job->err));
+    for (; reference != NULL; reference = reference->next) {
         if (reference->mapping.type != PH_MAPPING_FORWARD) {
             add_name(reference->mapping.source, addresses);
         }
     }
-    return result == PH_OK ? ph_granted_group_owners(job->admin->mailboxes, ph_bytes_str(address), add_name,
-                                                     owners, job->err)
-                           : result;
+    return ph_granted_group_owners(job->admin->mailboxes, ph_bytes_str(address), add_name, owners, job->err);
 }
 
 int ph_group_reach(const struct ph_admin *admin, struct ph_bytes address, bool with_subaddresses,
                    json_t *addresses, json_t *owners, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     const struct ph_rule_job job = {admin, &arena, err};
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
     if (ph_address_canonical(address, &arena, &address, NULL) == PH_OK) {
         add_name(address, addresses);
     }
     /* Keys keep the order of their first insertion, so the loop visits each address once, also in a cycle. */
-    for (void *at = json_object_iter(addresses); result == PH_OK && at != NULL;
-         at = json_object_iter_next(addresses, at)) {
-        result = visit(&job, json_object_iter_key(at), with_subaddresses, addresses, owners);
+    for (void *at = json_object_iter(addresses); at != NULL; at = json_object_iter_next(addresses, at)) {
+        PH_TRY(visit(&job, json_object_iter_key(at), with_subaddresses, addresses, owners));
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 bool ph_groups_may_have_rights(const struct ph_admin *admin)

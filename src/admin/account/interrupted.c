@@ -10,6 +10,7 @@
 #include "auth/password/foreign_hash.h"
 #include "auth/password/user_import.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "db/optional.h"
 #include "mailbox/hidden.h"
 #include "mailbox/tree/catalog.h"
@@ -89,11 +90,11 @@ int ph_interrupted_settle_name(const struct ph_account_job *job)
     const bool is_contested =
         count > 1 || (count > 0 && ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user, NULL, NULL));
     const bool can_separate = is_contested && !ph_accounts_is_shared_with_james(accounts);
-    int result = can_separate ? separate(job, rivals, count) : PH_OK;
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = ph_unclaimed_remove(accounts, job->user, rivals[i].key, job->err);
+    PH_TRY(can_separate ? separate(job, rivals, count) : PH_OK);
+    for (size_t i = 0; i < count; i++) {
+        PH_TRY(ph_unclaimed_remove(accounts, job->user, rivals[i].key, job->err));
     }
-    return result == PH_OK && can_separate ? ph_account_remove(job, NULL) : result;
+    return can_separate ? ph_account_remove(job, NULL) : PH_OK;
 }
 
 /* ---- Completing ---- */
@@ -130,23 +131,20 @@ static int complete_claimed(const struct ph_account_job *job, struct ph_bytes cl
     struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
     struct ph_bytes to = {0};
     struct ph_bytes alias = {0};
-    int result = ph_interrupted_settle_name(job);
-    if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user, NULL, NULL)) {
-        result = ph_account_remove(job, NULL);
-    } else if (result == PH_OK &&
-               ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, job->user, job->arena, &to) &&
+    PH_TRY(ph_interrupted_settle_name(job));
+    if (ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user, NULL, NULL)) {
+        PH_TRY(ph_account_remove(job, NULL));
+    } else if (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, job->user, job->arena, &to) &&
                ph_bytes_eq(to, claimed_to) &&
                (ph_account_state_get(states, PH_ACCOUNT_MOVING_ALIAS, job->user, job->arena, &alias) ||
                 ph_db_allows_deletions(job->admin->db))) {
-        result = ph_user_rename(job->admin, job->user, to, !ph_bytes_eq(alias, PH_BYTES("no")), job->err);
+        PH_TRY(ph_user_rename(job->admin, job->user, to, !ph_bytes_eq(alias, PH_BYTES("no")), job->err));
     } else {
-        return result;
+        return PH_OK;
     }
-    if (result == PH_OK) {
-        ph_log_event(job->admin->log, PH_LOG_INFO, "command-completed", "completed the interrupted %s of %s",
-                     to.len > 0 ? "rename" : "removal", ph_arena_strdup(job->arena, job->user));
-    }
-    return result;
+    ph_log_event(job->admin->log, PH_LOG_INFO, "command-completed", "completed the interrupted %s of %s",
+                 to.len > 0 ? "rename" : "removal", ph_arena_strdup(job->arena, job->user));
+    return PH_OK;
 }
 
 static int complete(const struct ph_account_job *job)

@@ -8,6 +8,7 @@
 #include "account/address.h"
 #include "account/listing.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "db/statement_ids.h"
@@ -52,9 +53,8 @@ static struct ph_uuid partition_of(const struct ph_name_claim *claim, size_t ind
 static int write_rows(struct ph_name_claim *claim, bool is_held, bool is_everywhere, struct ph_error *err)
 {
     const uint64_t now_us = ph_real_us(claim->admin->clock);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     plan.is_everywhere = is_everywhere && ph_db_may_lag(claim->admin->db);
     claim->timestamp_us = now_us > claim->timestamp_us ? now_us : claim->timestamp_us + 1;
@@ -69,7 +69,6 @@ static int write_rows(struct ph_name_claim *claim, bool is_held, bool is_everywh
         }
     }
     const int result = ph_db_apply(claim->admin->db, &plan, err);
-    ph_arena_fini(&arena);
     return result == PH_EUNKNOWN_OUTCOME ? ph_fail(err, PH_EUNAVAILABLE, "%s", plan.error.text) : result;
 }
 
@@ -151,11 +150,11 @@ static int renew(void *ctx, struct ph_error *err)
     if (ph_mono_us(claim->admin->clock) >= claim->deadline_us) {
         return PH_PERIODIC_IDLE;
     }
-    const int result = write_rows(claim, true, false, err);
-    if (result == PH_OK && ph_mono_us(claim->admin->clock) < claim->deadline_us) {
+    PH_TRY(write_rows(claim, true, false, err));
+    if (ph_mono_us(claim->admin->clock) < claim->deadline_us) {
         claim->deadline_us = deadline_us;
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_name_claim_replicate(const struct ph_name_claim *claim, struct ph_error *err)
@@ -163,8 +162,8 @@ int ph_name_claim_replicate(const struct ph_name_claim *claim, struct ph_error *
     if (claim == NULL || !ph_db_may_lag(claim->admin->db)) {
         return PH_OK;
     }
-    struct ph_db_read *reads = ph_alloc(2 * claim->names.count * sizeof *reads);
-    struct ph_value *params = ph_alloc(3 * claim->names.count * sizeof *params);
+    PH_LOCAL_HEAP struct ph_db_read *reads = ph_alloc(2 * claim->names.count * sizeof *reads);
+    PH_LOCAL_HEAP struct ph_value *params = ph_alloc(3 * claim->names.count * sizeof *params);
     for (size_t i = 0; i < claim->names.count; i++) {
         struct ph_bytes local = claim->names.items[i];
         struct ph_bytes domain = PH_BYTES("");
@@ -175,10 +174,7 @@ int ph_name_claim_replicate(const struct ph_name_claim *claim, struct ph_error *
         reads[2 * i] = (struct ph_db_read){PH_STMT_USER_GET, 1, &params[3 * i]};
         reads[(2 * i) + 1] = (struct ph_db_read){PH_STMT_MAPPING_GET, 2, &params[(3 * i) + 1]};
     }
-    const int result = ph_db_replicate(claim->admin->db, reads, 2 * claim->names.count, err);
-    free(params);
-    free(reads);
-    return result;
+    return ph_db_replicate(claim->admin->db, reads, 2 * claim->names.count, err);
 }
 
 static int learn(const struct ph_name_claim *claim, struct ph_error *err)

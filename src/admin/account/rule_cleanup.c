@@ -3,6 +3,7 @@
 
 #include "account/domain_settings.h"
 #include "admin/account/account_data.h"
+#include "base/local.h"
 
 typedef bool term_test(struct ph_bytes term, struct ph_bytes wanted);
 
@@ -53,12 +54,11 @@ static int drop_poster(const struct ph_rule_job *job, const struct ph_rule *rule
 int ph_rules_drop(const struct ph_rule_job *job, enum ph_account_state kind, enum ph_rule_part part,
                   const struct ph_rule *rules)
 {
-    int result = PH_OK;
-    for (; result == PH_OK && rules != NULL; rules = rules->next) {
-        result =
-            kind == PH_RULE_POSTER && part == PH_RULE_KEY ? drop_poster(job, rules) : drop(job, kind, rules);
+    for (; rules != NULL; rules = rules->next) {
+        PH_TRY(kind == PH_RULE_POSTER && part == PH_RULE_KEY ? drop_poster(job, rules)
+                                                             : drop(job, kind, rules));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Groups ---- */
@@ -113,9 +113,8 @@ static bool is_in_domain(struct ph_bytes term, struct ph_bytes domain)
 static int forget_domain_in(const struct ph_rule_job *job, const struct ph_rule_type *type,
                             struct ph_bytes domain, size_t *out_count)
 {
-    int result = PH_OK;
     *out_count = 0;
-    for (unsigned part = 0; result == PH_OK && part < PH_RULE_PARTS; part++) {
+    for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
         if ((type->fields[part].forms & PH_FORM_FOREIGN) != 0 ||
             (part == PH_RULE_VALUE && type->kind != PH_RULE_SETTING)) {
             continue;
@@ -127,9 +126,9 @@ static int forget_domain_in(const struct ph_rule_job *job, const struct ph_rule_
             /* The domain's limits and isolation are stored like rules, but are none to an operator. */
             *out_count += type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key) ? 0 : 1;
         }
-        result = ph_rules_drop(job, type->kind, part, rules);
+        PH_TRY(ph_rules_drop(job, type->kind, part, rules));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_rules_forget_domain(const struct ph_rule_job *job, struct ph_bytes domain, const char **out_warning)

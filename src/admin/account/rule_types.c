@@ -8,6 +8,7 @@
 #include "account/user_name.h"
 #include "admin/core/operations-private.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "base/quantity.h"
 #include "base/text/spelling.h"
 #include "delivery/expand/recipient.h"
@@ -70,7 +71,6 @@ static int spell_setting(const struct ph_rule_job *job, struct ph_bytes text, st
 
 static int spell_mailboxes(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule_name *out_name)
 {
-    int result = PH_OK;
     if (ph_bytes_starts(text, PH_BYTES("\\"))) {
         const unsigned use = ph_use_find(ph_bytes_from(text, 1));
         if (use == 0 || !ph_uses_are_possible(use)) {
@@ -83,13 +83,11 @@ static int spell_mailboxes(const struct ph_rule_job *job, struct ph_bytes text, 
         return ph_fail(job->err, PH_EINVALID, "there are no wildcards; a rule covers the mailbox's children");
     } else {
         text = ph_mailbox_name_stored(text, ph_mailboxes_separator(job->admin->mailboxes), job->arena);
-        result = ph_mailbox_name_canonical(text, job->arena, &text, job->err);
+        PH_TRY(ph_mailbox_name_canonical(text, job->arena, &text, job->err));
     }
-    if (result == PH_OK) {
-        const char *term = ph_arena_printf(job->arena, PH_RETENTION_PREFIX "%s", text_of(job, text));
-        *out_name = (struct ph_rule_name){PH_FORM_MAILBOXES, .term = ph_bytes_str(term)};
-    }
-    return result;
+    const char *term = ph_arena_printf(job->arena, PH_RETENTION_PREFIX "%s", text_of(job, text));
+    *out_name = (struct ph_rule_name){PH_FORM_MAILBOXES, .term = ph_bytes_str(term)};
+    return PH_OK;
 }
 
 /* "192.0.2" is a mistaken network, not a domain. */
@@ -193,12 +191,12 @@ int ph_rule_check_group(const struct ph_rule_job *job, struct ph_bytes address)
 {
     bool has_target = false;
     struct ph_bytes rows = {0};
-    int result = ph_mapping_list(job->admin->accounts, address, note_target, &has_target, job->err);
-    if (result == PH_OK && !has_target) {
-        result = ph_directory_targets(job->admin->accounts, address, job->arena, &rows, job->err);
+    PH_TRY(ph_mapping_list(job->admin->accounts, address, note_target, &has_target, job->err));
+    if (!has_target) {
+        PH_TRY(ph_directory_targets(job->admin->accounts, address, job->arena, &rows, job->err));
     }
-    return result != PH_OK || has_target || rows.len > 0
-               ? result
+    return has_target || rows.len > 0
+               ? PH_OK
                : ph_fail(job->err, PH_ENOTFOUND, "no such group: %s", text_of(job, address));
 }
 
@@ -294,12 +292,9 @@ static int parse_journal(const struct ph_rule_job *job, struct ph_bytes text, st
     if (ph_bytes_ieq(text, rule->value)) {
         return PH_OK;
     }
-    int result = ph_rule_parse(job, &field, text, &rule->value);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_rule_parse(job, &field, text, &rule->value));
     const struct ph_bytes address = ph_rule_name_of(job, rule->value);
-    result = check_local(job, address);
+    const int result = check_local(job, address);
     if (result == PH_ENOTFOUND) {
         return ph_accounts_can_send(admin->accounts)
                    ? PH_OK
@@ -319,13 +314,12 @@ static int parse_language(const struct ph_rule_job *job, struct ph_bytes text, s
         rule->value = ph_arena_bytes(job->arena, ph_bytes_str(tag));
         return PH_OK;
     }
-    json_t *names = ph_catalogs_names(catalogs);
+    json_auto_t *names = ph_catalogs_names(catalogs);
     const char *known = "";
     for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
         known = ph_arena_printf(job->arena, "%s%s%s", known, known[0] == '\0' ? "" : ", ",
                                 json_object_iter_key(at));
     }
-    json_decref(names);
     return ph_fail(job->err, PH_EINVALID,
                    "language: expected one of %.120s, found %s; texts.catalogs adds others", known,
                    quoted(job, text));
@@ -398,12 +392,10 @@ static int parse_days(const struct ph_rule_job *job, struct ph_bytes text, struc
 static int parse_hop(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
 {
     struct ph_hop hop;
-    int result = ph_hop_parse(text, &hop, job->err);
-    result = result == PH_OK ? ph_hop_check_port(&hop, job->err) : result;
-    if (result == PH_OK) {
-        rule->value = ph_bytes_str(ph_hop_format(&hop, ph_arena_alloc(job->arena, PH_HOP_TEXT_MAX)));
-    }
-    return result;
+    PH_TRY(ph_hop_parse(text, &hop, job->err));
+    PH_TRY(ph_hop_check_port(&hop, job->err));
+    rule->value = ph_bytes_str(ph_hop_format(&hop, ph_arena_alloc(job->arena, PH_HOP_TEXT_MAX)));
+    return PH_OK;
 }
 
 /* ---- The table ---- */
@@ -505,7 +497,7 @@ static int compare_rows(const void *a, const void *b)
 json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *type,
                       const struct ph_rule *rules)
 {
-    PH_ARRAY(struct row) rows = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct row) rows = {0};
     json_t *items = json_array();
     for (; rules != NULL; rules = rules->next) {
         struct row row = {.author = rules->author};
@@ -532,6 +524,5 @@ json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *
         json_object_set_new(item, "author", json_string(ph_author_name(rows.items[i].author)));
         json_array_append_new(items, item);
     }
-    ph_array_fini(&rows);
     return items;
 }

@@ -4,6 +4,7 @@
 #include "account/identity.h"
 #include "account/unclaimed.h"
 #include "admin/account/interrupted.h"
+#include "base/local.h"
 #include "store/account/user.h"
 
 static struct ph_account_job job_of(const struct ph_user_adding *adding, size_t index)
@@ -24,11 +25,10 @@ static int keep_apart(const struct ph_account_job *job)
             ? earlier[0].key
             : ph_bytes_str(ph_arena_printf(job->arena, "%s#%llu", ph_arena_strdup(job->arena, job->user),
                                            (unsigned long long)ph_real_us(job->admin->clock)));
-    int result = ph_account_check_settled(accounts, job->user, job->err);
-    result = result == PH_OK ? ph_unclaimed_add(accounts, job->user, key, job->err) : result;
-    result =
-        result == PH_OK ? ph_identity_assign(ph_accounts_states(accounts), job->user, key, job->err) : result;
-    return result == PH_OK ? ph_account_salt_name(job) : result;
+    PH_TRY(ph_account_check_settled(accounts, job->user, job->err));
+    PH_TRY(ph_unclaimed_add(accounts, job->user, key, job->err));
+    PH_TRY(ph_identity_assign(ph_accounts_states(accounts), job->user, key, job->err));
+    return ph_account_salt_name(job);
 }
 
 static int prepare(struct ph_user_adding *adding, size_t index)
@@ -72,15 +72,15 @@ int ph_user_adding_begin(struct ph_user_adding *adding)
     if (job->is_dry_run) {
         return ph_account_learn_changes(job->admin, job->err);
     }
-    int result = ph_name_claim_take(job->admin, adding->names, adding->count, PH_CLAIM_OR_LOCALLY,
-                                    &adding->claim, job->err);
-    for (size_t i = 0; result == PH_OK && i < adding->count; i++) {
-        result = prepare(adding, i);
+    PH_TRY(ph_name_claim_take(job->admin, adding->names, adding->count, PH_CLAIM_OR_LOCALLY, &adding->claim,
+                              job->err));
+    for (size_t i = 0; i < adding->count; i++) {
+        PH_TRY(prepare(adding, i));
     }
-    if (result == PH_OK && adding->is_unclaimed) {
+    if (adding->is_unclaimed) {
         ph_account_await_servers(job->admin, ph_real_us(job->admin->clock));
     }
-    return result;
+    return PH_OK;
 }
 
 /* If the link fails before the new users have crossed it, another datacenter may yet give their names away. */

@@ -43,7 +43,7 @@ static bool take_column(const json_t *record, const char *name, struct ph_arena 
 int ph_user_record_parse(struct ph_bytes text, struct ph_arena *arena, struct ph_user_row *out_row,
                          struct ph_error *err)
 {
-    json_t *record = json_loadb((const char *)text.ptr, text.len, 0, NULL);
+    json_auto_t *record = json_loadb((const char *)text.ptr, text.len, 0, NULL);
     const json_int_t iterations = json_integer_value(json_object_get(record, "scram_iterations"));
     *out_row = (struct ph_user_row){.scram_iterations = (uint32_t)iterations, .has_scram = iterations > 0};
     const bool is_valid = iterations >= 0 && iterations <= INT32_MAX &&
@@ -52,6 +52,5 @@ int ph_user_record_parse(struct ph_bytes text, struct ph_arena *arena, struct ph
                           take_column(record, "scram_salt", arena, &out_row->scram_salt) &&
                           take_column(record, "scram_stored_key", arena, &out_row->scram_stored_key) &&
                           take_column(record, "scram_server_key", arena, &out_row->scram_server_key);
-    json_decref(record);
     return is_valid ? PH_OK : ph_fail(err, PH_EINVALID, "the user record is malformed");
 }

@@ -17,6 +17,7 @@
 #include "admin/account/interrupted.h"
 #include "admin/account/name_claim.h"
 #include "auth/password/user_password.h"
+#include "base/local.h"
 #include "mailbox/user/move.h"
 #include "store/account/user.h"
 
@@ -50,9 +51,9 @@ static struct ph_account_job job_of(struct renaming *r, struct ph_bytes user)
 
 static int check_names(struct renaming *r)
 {
-    int result = ph_account_check_settled(r->admin->accounts, r->from, r->err);
-    result = result == PH_OK ? ph_user_move_check(r->admin->accounts, r->from, r->to, r->err) : result;
-    return result == PH_OK ? ph_user_check_hash_moves(r->admin->accounts, r->from, r->err) : result;
+    PH_TRY(ph_account_check_settled(r->admin->accounts, r->from, r->err));
+    PH_TRY(ph_user_move_check(r->admin->accounts, r->from, r->to, r->err));
+    return ph_user_check_hash_moves(r->admin->accounts, r->from, r->err);
 }
 
 static int check(struct renaming *r)
@@ -66,15 +67,12 @@ static int check(struct renaming *r)
 
 static int begin(struct renaming *r)
 {
-    int result = PH_OK;
     if (ph_mailboxes_caps(r->admin->mailboxes)->has_catalog) { /* for the server that completes it */
-        result = ph_account_state_set(r->states, PH_ACCOUNT_MOVING_ALIAS, r->from,
-                                      r->keeps_old_address ? PH_BYTES("yes") : PH_BYTES("no"), r->err);
+        PH_TRY(ph_account_state_set(r->states, PH_ACCOUNT_MOVING_ALIAS, r->from,
+                                    r->keeps_old_address ? PH_BYTES("yes") : PH_BYTES("no"), r->err));
     }
-    result = result == PH_OK ? ph_account_state_set(r->states, PH_ACCOUNT_MOVING_TO, r->from, r->to, r->err)
-                             : result;
-    return result == PH_OK ? ph_account_state_set(r->states, PH_ACCOUNT_MOVING_FROM, r->to, r->from, r->err)
-                           : result;
+    PH_TRY(ph_account_state_set(r->states, PH_ACCOUNT_MOVING_TO, r->from, r->to, r->err));
+    return ph_account_state_set(r->states, PH_ACCOUNT_MOVING_FROM, r->to, r->from, r->err);
 }
 
 static int add_user(struct renaming *r)
@@ -116,14 +114,12 @@ static int remove_old_user(struct renaming *r)
 
 static int end(struct renaming *r)
 {
-    int result = ph_account_state_set(r->states, PH_ACCOUNT_MOVING_FROM, r->to, PH_BYTES(""), r->err);
-    result = result == PH_OK
-                 ? ph_account_state_set(r->states, PH_ACCOUNT_MOVING_TO, r->from, PH_BYTES(""), r->err)
-                 : result;
-    if (result == PH_OK && ph_account_state_get(r->states, PH_ACCOUNT_MOVING_ALIAS, r->from, NULL, NULL)) {
-        result = ph_account_state_set(r->states, PH_ACCOUNT_MOVING_ALIAS, r->from, PH_BYTES(""), r->err);
+    PH_TRY(ph_account_state_set(r->states, PH_ACCOUNT_MOVING_FROM, r->to, PH_BYTES(""), r->err));
+    PH_TRY(ph_account_state_set(r->states, PH_ACCOUNT_MOVING_TO, r->from, PH_BYTES(""), r->err));
+    if (ph_account_state_get(r->states, PH_ACCOUNT_MOVING_ALIAS, r->from, NULL, NULL)) {
+        return ph_account_state_set(r->states, PH_ACCOUNT_MOVING_ALIAS, r->from, PH_BYTES(""), r->err);
     }
-    return result;
+    return PH_OK;
 }
 
 /* Reports whether the rename was finished earlier. */

@@ -12,6 +12,7 @@
 #include "admin/core/operations-private.h"
 #include "base/future.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "store/audit_record.h"
@@ -132,15 +133,13 @@ static void put_caller(json_t *record, const struct ph_admin_request *request)
 /* Writes an address in its canonical form, so that a query finds it however the administrator spelled it. */
 static void put_target(json_t *record, const struct ph_admin *admin, const char *target)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes name = {0};
-    ph_arena_init(&arena, 0);
     if (strchr(target, '@') == NULL ||
         ph_user_canonical(admin->accounts, ph_bytes_str(target), &arena, &name, NULL) != PH_OK) {
         name = ph_bytes_str(target);
     }
     json_object_set_new(record, "target", ph_op_string(name));
-    ph_arena_fini(&arena);
 }
 
 static void describe(const struct ph_admin *admin, const struct ph_admin_request *request,
@@ -213,13 +212,12 @@ static void store(const struct ph_admin *admin, struct ph_audit_entry *entry)
         entry->failure.code == PH_EUNAVAILABLE || entry->failure.code == PH_EUNKNOWN_OUTCOME) {
         return;
     }
-    char *text = json_dumps(entry->record, JSON_COMPACT);
+    PH_LOCAL_HEAP char *text = json_dumps(entry->record, JSON_COMPACT);
     entry->failure = (struct ph_error){0};
     entry->failure.code =
         text == NULL
             ? ph_fail(&entry->failure, PH_EBUG, "cannot encode the audit record as JSON")
             : ph_store_audit_put(admin->db, &entry->id, text, admin->audit->options.days, &entry->failure);
-    free(text);
 }
 
 static void log_record(const struct ph_admin *admin, const struct ph_audit_entry *entry)

@@ -4,6 +4,7 @@
 #include "account/domain_settings.h"
 #include "account/listing.h"
 #include "auth/grant.h"
+#include "base/local.h"
 #include "store/account/account_index.h"
 
 int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domain, void *ctx))
@@ -11,18 +12,17 @@ int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domai
     if (!ph_grant_is_limited(op->request->grant)) {
         return ph_domain_list(op->admin->accounts, each, op, op->err);
     }
-    int result = PH_OK;
-    for (struct ph_bytes rest = op->request->grant->domains; result == PH_OK && rest.len > 0;) {
+    for (struct ph_bytes rest = op->request->grant->domains; rest.len > 0;) {
         const struct ph_bytes domain = ph_bytes_next_word(&rest);
         struct ph_error failure = {0};
         const int found = ph_domain_check(op->admin->accounts, domain, &failure);
         if (found == PH_OK) {
-            result = each(domain, op);
+            PH_TRY(each(domain, op));
         } else if (found != PH_ENOTFOUND) {
-            result = ph_fail(op->err, found, "%s", failure.text);
+            PH_TRY(ph_fail(op->err, found, "%s", failure.text));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 struct filter {
@@ -45,32 +45,32 @@ int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_b
         return ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err);
     }
     bool has_index = ph_db_traits(op->admin->db)->is_local;
-    int result = has_index ? PH_OK : ph_store_index_is_complete(op->admin->db, &has_index, op->err);
+    PH_TRY(has_index ? PH_OK : ph_store_index_is_complete(op->admin->db, &has_index, op->err));
     /* Without an index of each domain's users, one scan serves all the domains. */
-    if (result == PH_OK && !has_index) {
+    if (!has_index) {
         return ph_user_list_after(op->admin->accounts, domain, after, pass_covered,
                                   &(struct filter){op, each}, op->err);
     }
-    for (struct ph_bytes rest = op->request->grant->domains; result == PH_OK && rest.len > 0;) {
+    for (struct ph_bytes rest = op->request->grant->domains; rest.len > 0;) {
         domain = ph_bytes_next_word(&rest);
         if (after.len == 0 || ph_bytes_eq(ph_grant_domain_of(after), domain)) {
-            result = ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err);
+            PH_TRY(ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err));
             after = PH_BYTES("");
         }
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_each_selected_user(struct ph_operation *op, int (*each)(struct ph_bytes user, void *ctx))
 {
     struct ph_bytes domain;
     struct ph_bytes after = {0};
-    int result = ph_op_text_or(op, "domain", PH_BYTES(""), &domain);
-    result = result == PH_OK ? ph_op_text_or(op, "after", PH_BYTES(""), &after) : result;
-    if (result == PH_OK && domain.len > 0) {
-        result = ph_domain_check(op->admin->accounts, domain, op->err);
+    PH_TRY(ph_op_text_or(op, "domain", PH_BYTES(""), &domain));
+    PH_TRY(ph_op_text_or(op, "after", PH_BYTES(""), &after));
+    if (domain.len > 0) {
+        PH_TRY(ph_domain_check(op->admin->accounts, domain, op->err));
     }
-    return result == PH_OK ? ph_op_each_user(op, domain, after, each) : result;
+    return ph_op_each_user(op, domain, after, each);
 }
 
 int ph_op_group_user(struct ph_bytes user, void *ctx)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/core/queue_rights.h"
 
+#include "base/local.h"
 #include "delivery/expand/queued_names.h"
 
 bool ph_op_queue_is_of_own_domain(const struct ph_grant *grant, struct ph_accounts *accounts,
@@ -41,12 +42,9 @@ bool ph_op_queue_is_visible(const struct ph_grant *grant, struct ph_accounts *ac
     if (ph_queue_account(message)[0] == '\0') {
         return ph_op_queue_count_own_recipients(grant, accounts, message) > 0;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes user = {0};
-    ph_arena_init(&arena, 0);
-    const bool is_covered = ph_queued_owner(accounts, message, &arena, &user)
-                                ? ph_grant_covers(grant, user)
-                                : ph_grant_covers_at(grant, accounts, user, message->queued_us);
-    ph_arena_fini(&arena);
-    return is_covered;
+    return ph_queued_owner(accounts, message, &arena, &user)
+               ? ph_grant_covers(grant, user)
+               : ph_grant_covers_at(grant, accounts, user, message->queued_us);
 }

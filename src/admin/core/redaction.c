@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "admin/core/operations-private.h"
+#include "base/local.h"
 
 /* What the domain's own users have written or received. */
 static const char KEPT[] =
@@ -65,7 +66,7 @@ static void redact_text(const struct redaction *redaction, struct ph_bytes text,
 
 static json_t *redact_domains(const struct redaction *redaction, struct ph_bytes list)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     while (list.len > 0) {
         const size_t end = ph_bytes_find(list, ',');
         const struct ph_bytes domain = ph_bytes_trim(ph_bytes_first(list, end));
@@ -75,9 +76,7 @@ static json_t *redact_domains(const struct redaction *redaction, struct ph_bytes
         ph_buf_str(&text, end < list.len ? "," : "");
         list = ph_bytes_from(list, end + 1);
     }
-    json_t *copy = ph_op_string(ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return copy;
+    return ph_op_string(ph_buf_view(&text));
 }
 
 static void hide_dependents(const struct redaction *redaction, const json_t *object, json_t *copy)
@@ -138,11 +137,9 @@ static json_t *redact(const struct redaction *redaction, const json_t *value)
     if (!json_is_string(value)) {
         return json_deep_copy(value);
     }
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     redact_text(redaction, ph_op_bytes_of(value), &text);
-    json_t *copy = ph_op_string(ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return copy;
+    return ph_op_string(ph_buf_view(&text));
 }
 
 /* NOLINTEND(misc-no-recursion) */
@@ -154,8 +151,7 @@ json_t *ph_redact_value(const struct ph_grant *grant, struct ph_accounts *accoun
 
 void ph_redact_error(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_error *err)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     redact_text(&(struct redaction){grant, accounts}, ph_bytes_str(err->text), &text);
     (void)snprintf(err->text, sizeof err->text, "%s", ph_buf_cstr(&text));
-    ph_buf_fini(&text);
 }

@@ -5,6 +5,7 @@
 #include "account/domain_tenure.h"
 #include "account/identity.h"
 #include "admin/core/declaration.h"
+#include "base/local.h"
 
 int ph_admin_check_scopes(const struct ph_grant *grant, const char *operation, struct ph_error *err)
 {
@@ -38,34 +39,29 @@ bool ph_grant_covers_text(const struct ph_grant *grant, struct ph_bytes text)
 bool ph_grant_covers_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text,
                         uint64_t at_us)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes domain = {0};
     if (!ph_grant_is_limited(grant)) {
         return true;
     }
-    ph_arena_init(&arena, 0);
-    const bool is_covered = ph_bytes_find(text, 0) == text.len &&
-                            ph_domain_canonical(ph_grant_domain_of(text), &arena, &domain, NULL) == PH_OK &&
-                            ph_grant_covers(grant, domain) &&
-                            (accounts == NULL || at_us >= ph_domain_tenure_start_us(accounts, domain));
-    ph_arena_fini(&arena);
-    return is_covered;
+    return ph_bytes_find(text, 0) == text.len &&
+           ph_domain_canonical(ph_grant_domain_of(text), &arena, &domain, NULL) == PH_OK &&
+           ph_grant_covers(grant, domain) &&
+           (accounts == NULL || at_us >= ph_domain_tenure_start_us(accounts, domain));
 }
 
 bool ph_grant_covers_user_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes user,
                              uint64_t at_us)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes name = {0};
-    ph_arena_init(&arena, 0);
     if (ph_grant_is_limited(grant) && ph_address_canonical(user, &arena, &name, NULL) == PH_OK &&
         ph_identity_is_vacant(states, name)) {
         struct ph_former_holders former;
         ph_identity_former(states, name, &arena, &former);
         at_us = former.until_us < at_us ? former.until_us : at_us;
     }
-    ph_arena_fini(&arena);
     return ph_grant_covers_at(grant, accounts, user, at_us);
 }
 

@@ -3,6 +3,7 @@
 
 #include "account/address.h"
 #include "account/identity.h"
+#include "base/local.h"
 
 /* Besides addresses there are labels such as a Unix user, and names of James without a domain. */
 static struct ph_bytes canonical(struct ph_bytes text, struct ph_arena *arena)
@@ -35,11 +36,9 @@ struct ph_op_subject ph_op_subject_of(const struct ph_admin *admin, struct ph_by
 bool ph_op_subject_had(const struct ph_op_subject *subject, struct ph_bytes name, uint64_t at_us,
                        bool is_addition)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     name = canonical(name, &arena);
     const struct ph_holder holder = ph_identity_at(subject->states, name, at_us, &arena);
     const struct ph_uuid id = ph_identity_id(holder.is_vacant && is_addition ? holder.next_key : holder.key);
-    ph_arena_fini(&arena);
     return ph_uuid_eq(&id, &subject->id);
 }

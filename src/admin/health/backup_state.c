@@ -6,6 +6,7 @@
 
 #include "admin/core/operations-private.h"
 #include "base/future.h"
+#include "base/local.h"
 #include "base/problems.h"
 #include "base/rfc3339.h"
 #include "db/restored.h"
@@ -108,10 +109,9 @@ int ph_backup_state_record(const struct ph_admin *admin, const char *directory,
 static int read_outcome(struct ph_db *db, const char *name, json_t *state, const char *key,
                         struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_task_progress row = {0};
     struct ph_error reason = {0};
-    ph_arena_init(&arena, 0);
     int result = ph_store_task_progress_get(db, ph_bytes_str(name), &arena, &row, &reason);
     if (result == PH_OK) {
         json_t *outcome = json_loadb((const char *)row.state.ptr, row.state.len, 0, NULL);
@@ -119,7 +119,6 @@ static int read_outcome(struct ph_db *db, const char *name, json_t *state, const
             result = ph_fail(&reason, PH_ECORRUPT, "taskprogress: the row \"%s\" is not JSON", name);
         }
     }
-    ph_arena_fini(&arena);
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", reason.text);
 }
 
@@ -162,13 +161,12 @@ int ph_backup_state_check(const json_t *state, int64_t now_ms, struct ph_error *
 
 uint64_t ph_backup_state_time_us(const struct ph_admin *admin, bool is_of_failure)
 {
-    json_t *state = json_object();
+    json_auto_t *state = json_object();
     const char *time = NULL;
     int64_t unix_ms = 0;
     const bool is_known =
         read_outcome(admin->db, is_of_failure ? FAILURE_ROW : SUCCESS_ROW, state, "last", NULL) == PH_OK &&
         json_unpack(state, "{s:{s:s}}", "last", "time", &time) == 0 && ph_rfc3339_parse(time, &unix_ms, NULL);
-    json_decref(state);
     return is_known && unix_ms > 0 && !ph_is_future(unix_ms, ph_real_ms(admin->clock))
                ? (uint64_t)unix_ms * 1000U
                : 0;

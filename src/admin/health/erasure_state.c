@@ -2,6 +2,7 @@
 #include "admin/health/erasure_state.h"
 
 #include "base/future.h"
+#include "base/local.h"
 #include "store/task_progress.h"
 
 enum { DEADLINE_DAYS_MIN = 2 }; /* the server erases at most once a day */
@@ -11,11 +12,10 @@ static const uint64_t DAY_MS = UINT64_C(24) * 3600 * 1000;
 
 int ph_erasure_state_get(struct ph_db *db, struct ph_erasure_state *out_state, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_task_progress row = {0};
     struct ph_error cause = {0};
     *out_state = (struct ph_erasure_state){0};
-    ph_arena_init(&arena, 0);
     const int result = ph_store_task_progress_get_expendable(db, ph_bytes_str(ROW), &arena, &row, &cause);
     /* An unreadable record counts as none, which makes an erasure due. */
     if (result == PH_OK && (!ph_bytes_to_u64(ph_bytes_next_word(&row.state), &out_state->started_ms) ||
@@ -23,24 +23,20 @@ int ph_erasure_state_get(struct ph_db *db, struct ph_erasure_state *out_state, s
                             !ph_bytes_to_u64(ph_bytes_next_word(&row.state), &out_state->complete_ms))) {
         *out_state = (struct ph_erasure_state){0};
     }
-    ph_arena_fini(&arena);
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
 int ph_erasure_state_set(struct ph_db *db, const struct ph_erasure_state *state, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const char *text =
         ph_arena_printf(&arena, "%llu %llu %llu", (unsigned long long)state->started_ms,
                         (unsigned long long)state->source_ms, (unsigned long long)state->complete_ms);
     const struct ph_task_progress row = {.position = PH_BYTES(""), .state = ph_bytes_str(text)};
     ph_store_task_progress_put(&plan, ph_bytes_str(ROW), &row, (int64_t)state->started_ms);
-    const int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_db_apply(db, &plan, err);
 }
 
 static bool has_passed(const struct ph_admin *admin, uint64_t since_ms, uint64_t limit_ms)

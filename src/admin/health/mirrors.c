@@ -11,6 +11,7 @@
 #include "base/array.h"
 #include "base/future.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "migrate/store/source_check.h"
 #include "migrate/store/standby.h"
@@ -230,16 +231,14 @@ static int describe_peer(const struct ph_admin *admin, const json_t *token, json
 
 static int describe_peers(const struct ph_admin *admin, json_t *status, struct ph_error *err)
 {
-    json_t *tokens = json_array();
+    json_auto_t *tokens = json_array();
     json_t *list = json_array();
     json_object_set_new(status, "mirrors", list);
-    int result =
-        ph_store_admin_token_find(admin->db, PH_TOKEN_BY_OWNER, PH_BYTES(""), add_token, tokens, err);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(tokens); i++) {
-        result = describe_peer(admin, json_array_get(tokens, i), list, err);
+    PH_TRY(ph_store_admin_token_find(admin->db, PH_TOKEN_BY_OWNER, PH_BYTES(""), add_token, tokens, err));
+    for (size_t i = 0; i < json_array_size(tokens); i++) {
+        PH_TRY(describe_peer(admin, json_array_get(tokens, i), list, err));
     }
-    json_decref(tokens);
-    return result;
+    return PH_OK;
 }
 
 static bool is_late(const struct ph_admin *admin, const json_t *mirror, long long *out_seconds)
@@ -361,10 +360,9 @@ int ph_mirrors_status(const struct ph_admin *admin, json_t *status, struct ph_er
 /* The check "store" reports a store that cannot be read. */
 void ph_mirrors_check(const struct ph_admin *admin, struct ph_health_finding *finding)
 {
-    json_t *status = json_object();
+    json_auto_t *status = json_object();
     finding->is_absent = describe(admin, status, &(struct ph_error){0}) != PH_OK || has_no_mirror(status);
     if (!finding->is_absent) {
         finding->status = evaluate(admin, status, finding->cause, sizeof finding->cause);
     }
-    json_decref(status);
 }

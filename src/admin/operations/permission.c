@@ -11,6 +11,7 @@
 #include "auth/credential/second_factor.h"
 #include "auth/credential/tokens.h"
 #include "auth/roles.h"
+#include "base/local.h"
 #include "delivery/policy/policy.h"
 
 /* ---- Domains ---- */
@@ -40,14 +41,12 @@ static int check_destination(const struct ph_admin *admin, const struct ph_admin
 {
     const struct ph_bytes text = ph_op_bytes_of(value);
     const struct ph_bytes domain = ph_grant_domain_of(text);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes canonical = {0};
-    ph_arena_init(&arena, 0);
     const bool is_plain =
         json_is_string(value) && ph_bytes_find(text, 0) == text.len &&
         (domain.len == text.len || (ph_domain_canonical(domain, &arena, &canonical, NULL) == PH_OK &&
                                     domain.ptr[domain.len - 1] != '.'));
-    ph_arena_fini(&arena);
     return is_plain && !ph_grant_is_foreign(request->grant, admin->accounts, text)
                ? PH_OK
                : ph_fail(err, PH_EDENIED, "%s: \"%s\" must be in one of your domains, or outside this site",
@@ -150,12 +149,10 @@ static int check_role(const struct ph_admin *admin, const struct ph_admin_reques
     }
     const json_t *user = ph_op_first_name(declaration, request->arguments);
     const json_t *domain = json_object_get(request->arguments, "domain");
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const bool is_refused = user != NULL
                                 ? is_wider(admin, request->grant, ph_op_bytes_of(user), &arena)
                                 : has_wider_user(admin, request->grant, ph_op_bytes_of(domain), &arena);
-    ph_arena_fini(&arena);
     return is_refused ? ph_fail(err, PH_EDENIED, "%s: %s an administrator with rights that you lack",
                                 request->operation, user != NULL ? "the user is" : "the domain has")
                       : PH_OK;
@@ -173,13 +170,11 @@ static int check_own_factor(const struct ph_admin *admin, const struct ph_admin_
     if (!is_guarded || !ph_bytes_starts(actor, prefix)) {
         return PH_OK;
     }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes user = ph_op_bytes_of(json_object_get(request->arguments, "user"));
-    ph_arena_init(&arena, 0);
     const bool is_refused = ph_user_canonical(admin->accounts, user, &arena, &user, NULL) == PH_OK &&
                             ph_bytes_eq(user, ph_bytes_from(actor, prefix.len)) &&
                             ph_second_factor_of(admin->accounts, user) != PH_SECOND_FACTOR_NONE;
-    ph_arena_fini(&arena);
     return is_refused ? ph_fail(err, PH_EDENIED,
                                 "%s: your own account has a second factor; use the form that asks for your "
                                 "current password, or ask another administrator",
@@ -213,8 +208,7 @@ static const char *refusal_of(const struct ph_admin *admin, const struct ph_gran
                               struct ph_bytes name, enum reach reach)
 {
     const char *refusal = NULL;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const size_t at = ph_bytes_find(ph_bytes_trim(name), '@');
     const bool is_domain = at == 0 || at == ph_bytes_trim(name).len;
     if (is_suspended(admin, name, &arena)) {
@@ -226,7 +220,6 @@ static const char *refusal_of(const struct ph_admin *admin, const struct ph_gran
                has_wider_user(admin, grant, ph_grant_domain_of(name), &arena)) {
         refusal = "the domain has an administrator with rights that you lack, whose mail this would include";
     }
-    ph_arena_fini(&arena);
     return refusal;
 }
 
@@ -298,14 +291,14 @@ int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *
         checked.operation = submitted;
         checked.arguments = json_object_get(request->arguments, "arguments");
     }
-    int result = ph_admin_check_scopes(request->grant, checked.operation, err);
-    if (result == PH_OK && ph_grant_is_limited(request->grant)) {
+    PH_TRY(ph_admin_check_scopes(request->grant, checked.operation, err));
+    if (ph_grant_is_limited(request->grant)) {
         /* A server of an earlier release may take a task over and ignore its domains, so its arguments must confine it too. */
-        result = check_domains(admin, &checked, !is_task, err);
+        PH_TRY(check_domains(admin, &checked, !is_task, err));
     }
-    result = result == PH_OK ? check_closed(admin, &checked, err) : result;
-    result = result == PH_OK ? check_own_factor(admin, &checked, err) : result;
-    return result == PH_OK ? check_role(admin, &checked, err) : result;
+    PH_TRY(check_closed(admin, &checked, err));
+    PH_TRY(check_own_factor(admin, &checked, err));
+    return check_role(admin, &checked, err);
 }
 
 int ph_op_granted_domains(struct ph_operation *op, struct ph_bytes *out_domains)

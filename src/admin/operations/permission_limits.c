@@ -8,6 +8,7 @@
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/binding.h"
+#include "base/local.h"
 
 struct check {
     const struct ph_admin *admin;
@@ -47,15 +48,15 @@ static int check_quota(struct check *check, const char *key)
     if (ph_bytes_find(user, '@') == user.len) {
         return refuse(check, "the quota of a domain");
     }
-    int result = ph_address_canonical(user, &check->arena, &user, check->err);
-    result = result == PH_OK ? ph_store_quota_limits_get(check->admin->db, user, limits, check->err) : result;
-    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    PH_TRY(ph_address_canonical(user, &check->arena, &user, check->err));
+    PH_TRY(ph_store_quota_limits_get(check->admin->db, user, limits, check->err));
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         uint64_t max = 0;
         if (ph_op_quota_parse(argument(check, keys[type]), type, &max) && max > ceiling_of(limits, type)) {
-            result = refuse(check, "a quota above that of the domain");
+            return refuse(check, "a quota above that of the domain");
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Policy settings ---- */
@@ -117,18 +118,16 @@ static int check_reach(struct check *check, const char *key)
     if (ph_bytes_eq(argument(check, "type"), PH_BYTES("forward"))) {
         return PH_OK;
     }
-    json_t *addresses = json_object();
-    json_t *owners = json_object();
-    int result = ph_group_reach(check->admin, argument(check, key), true, addresses, owners, check->err);
-    if (result == PH_OK && (!covers_keys(check, addresses) || !covers_keys(check, owners))) {
-        result = ph_fail(check->err, PH_EDENIED,
-                         "%s: this address has rights in another domain, or gets its mail: ask the "
-                         "administrator of the site to make this change",
-                         check->request->operation);
+    json_auto_t *addresses = json_object();
+    json_auto_t *owners = json_object();
+    PH_TRY(ph_group_reach(check->admin, argument(check, key), true, addresses, owners, check->err));
+    if (!covers_keys(check, addresses) || !covers_keys(check, owners)) {
+        return ph_fail(check->err, PH_EDENIED,
+                       "%s: this address has rights in another domain, or gets its mail: ask the "
+                       "administrator of the site to make this change",
+                       check->request->operation);
     }
-    json_decref(addresses);
-    json_decref(owners);
-    return result;
+    return PH_OK;
 }
 
 /* ---- Users whom the site restricts ---- */

@@ -12,6 +12,7 @@
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
 #include "admin/tasks/task_share.h"
+#include "base/local.h"
 #include "base/utf8.h"
 
 bool ph_admin_is_bound(struct ph_bytes operation)
@@ -50,21 +51,20 @@ static int check_settled(const struct ph_op_declaration *declaration, struct ph_
         admin->accounts == NULL || strcmp(declaration->name, "user add") == 0) {
         return PH_OK;
     }
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < declaration->argument_count; i++) {
+    for (size_t i = 0; i < declaration->argument_count; i++) {
         const struct ph_op_argument *row = &declaration->arguments[i];
         const bool is_name = row->key != NULL && (row->traits & PH_OP_PLAIN) == 0;
         const char *text =
             is_name ? json_string_value(json_object_get(op->request->arguments, row->key)) : NULL;
         struct ph_bytes name;
         if (text != NULL && ph_address_canonical(ph_bytes_str(text), &op->arena, &name, NULL) == PH_OK) {
-            result = refresh_states(admin, op->err);
-            if (result == PH_OK && ph_interrupted_may_exist(admin)) {
-                result = ph_account_check_settled(admin->accounts, name, op->err);
+            PH_TRY(refresh_states(admin, op->err));
+            if (ph_interrupted_may_exist(admin)) {
+                PH_TRY(ph_account_check_settled(admin->accounts, name, op->err));
             }
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static void redact_answer(struct ph_operation *op, int result)
@@ -127,10 +127,8 @@ static int run(struct ph_admin *admin, const struct ph_op_declaration *declarati
 static int respell(const struct ph_admin *admin, const struct ph_op_declaration *declaration,
                    const json_t *arguments, json_t **out_copy, struct ph_error *err)
 {
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    for (size_t i = 0; result == PH_OK && admin->accounts != NULL && i < declaration->argument_count; i++) {
+    PH_LOCAL_ARENA(arena);
+    for (size_t i = 0; admin->accounts != NULL && i < declaration->argument_count; i++) {
         const struct ph_op_argument *row = &declaration->arguments[i];
         const bool is_name = row->key != NULL && (row->traits & (PH_OP_PLAIN | PH_OP_SECRET)) == 0;
         struct ph_bytes given =
@@ -139,14 +137,13 @@ static int respell(const struct ph_admin *admin, const struct ph_op_declaration 
             continue;
         }
         struct ph_bytes stored = given;
-        result = ph_address_respell(admin->accounts, &stored, &arena, err);
-        if (result == PH_OK && !ph_bytes_eq(stored, given)) {
+        PH_TRY(ph_address_respell(admin->accounts, &stored, &arena, err));
+        if (!ph_bytes_eq(stored, given)) {
             *out_copy = *out_copy != NULL ? *out_copy : json_deep_copy(arguments);
             json_object_set_new(*out_copy, row->key, ph_op_string(stored));
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
@@ -157,15 +154,11 @@ int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
     if (declaration == NULL || !declaration->has_function) {
         return ph_fail(err, PH_EINVALID, "no such operation: %.60s", request->operation);
     }
-    json_t *arguments = NULL;
-    int result = respell(admin, declaration, request->arguments, &arguments, err);
+    json_auto_t *arguments = NULL;
+    PH_TRY(respell(admin, declaration, request->arguments, &arguments, err));
     struct ph_admin_request respelled = *request;
     respelled.arguments = arguments;
-    result = result == PH_OK
-                 ? run(admin, declaration, arguments != NULL ? &respelled : request, sink, out_result, err)
-                 : result;
-    json_decref(arguments);
-    return result;
+    return run(admin, declaration, arguments != NULL ? &respelled : request, sink, out_result, err);
 }
 
 static int no_item(void *ctx, json_t *item, struct ph_error *err)

@@ -5,6 +5,7 @@
 #include "admin/problems/watch.h"
 #include "base/future.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/utf8.h"
 
 enum {
@@ -83,10 +84,9 @@ static void set_severity(const struct ph_ledger *ledger, json_t *entry, const js
         set_number(entry, "severity", severity);
         set_number(entry, "changed_s", now_s(ledger));
         if (item != NULL) {
-            struct ph_buf text = PH_BUF(2 * LINE_BYTES_MAX);
+            PH_LOCAL_BUF(text, 2 * LINE_BYTES_MAX);
             put_clean(&text, ph_json_bytes(item, "text"));
             json_object_set_new(entry, "text", json_stringn((const char *)text.ptr, text.len));
-            ph_buf_fini(&text);
         }
     } else if (severity > 0 && severity < ph_json_number(entry, "mailed") && is_settled(ledger, entry)) {
         set_number(entry, "mailed", severity); /* so that it is mailed if it gets worse again */
@@ -105,7 +105,7 @@ void ph_ledger_update(const struct ph_ledger *ledger, bool is_partial)
 {
     json_t *entries = entries_of(ledger);
     json_t *sent = json_object_get(ledger->json, "sent");
-    json_t *counts = json_object();
+    json_auto_t *counts = json_object();
     for (size_t i = json_array_size(sent); i-- > 0;) {
         if (!is_recent(ledger, json_integer_value(json_array_get(sent, i)), DAY_SECONDS)) {
             json_array_remove(sent, i);
@@ -131,7 +131,6 @@ void ph_ledger_update(const struct ph_ledger *ledger, bool is_partial)
             json_object_set_new(entries, json_object_iter_key(at), entry);
         }
     }
-    json_decref(counts);
 }
 
 static enum change change_of(const struct ph_ledger *ledger, const char *id)
@@ -201,7 +200,7 @@ static void put_line(struct ph_buf *out, const char *label, struct ph_bytes valu
 static void put_open(struct ph_buf *out, const json_t *item, bool is_customer)
 {
     const json_t *servers = json_object_get(item, "servers");
-    struct ph_buf names = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(names, SIZE_MAX / 2);
     for (size_t i = 0; i < json_array_size(servers); i++) {
         ph_buf_str(&names, i == 0 ? "" : ", ");
         ph_buf_bytes(&names, ph_json_bytes_of(json_array_get(servers, i)));
@@ -213,7 +212,6 @@ static void put_open(struct ph_buf *out, const json_t *item, bool is_customer)
     put_line(out, "  Since: ", ph_json_bytes(item, "since"));
     put_line(out, "  Remedy: ", ph_json_bytes(item, "remedy"));
     put_line(out, "  Next step: ", is_customer ? PH_BYTES("") : ph_json_bytes(item, "command"));
-    ph_buf_fini(&names);
 }
 
 static void put_resolved(struct ph_buf *out, const json_t *entry)

@@ -61,7 +61,7 @@ static int write_row(struct ph_db *db, const char *key, const json_t *value, uns
 int ph_problem_row_write(struct ph_db *db, const char *key, const json_t *row, struct ph_error *err)
 {
     const json_t *problems = json_object_get(row, "problems");
-    json_t *stored = json_deep_copy(row);
+    json_auto_t *stored = json_deep_copy(row);
     json_t *kept = json_object_get(stored, "problems");
     size_t bytes = 0;
     json_array_clear(kept);
@@ -69,9 +69,7 @@ int ph_problem_row_write(struct ph_db *db, const char *key, const json_t *row, s
         bytes += json_dumpb(json_array_get(problems, i), NULL, 0, JSON_COMPACT);
         json_array_append(kept, json_array_get(problems, i));
     }
-    const int result = write_row(db, key, stored, KEPT_SECONDS, err);
-    json_decref(stored);
-    return result;
+    return write_row(db, key, stored, KEPT_SECONDS, err);
 }
 
 bool ph_problem_row_is_fresh(const json_t *row, int64_t now_s)

@@ -118,7 +118,7 @@ static void check_rename(struct ph_survey *survey, const char *domain)
 void ph_survey_limits(struct ph_survey *survey)
 {
     json_t *domains = survey->domains;
-    json_t *limited = json_object();
+    json_auto_t *limited = json_object();
     const char *last = "";
     struct ph_error err = {0};
     for (void *at = json_object_iter(domains); at != NULL; at = json_object_iter_next(domains, at)) {
@@ -146,5 +146,4 @@ void ph_survey_limits(struct ph_survey *survey)
         ph_survey_fail(survey, PH_PROBLEM_TOTAL_QUOTA, PH_PROBLEM_USER_LIMIT, "the usage of the domains",
                        &err);
     }
-    json_decref(limited);
 }

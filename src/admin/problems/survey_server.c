@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The checks whose result differs between the servers of a cluster. */
-#include <stdlib.h>
 
 #include "admin/health/backup_state.h"
 #include "admin/health/disk_holders.h"
@@ -8,6 +7,7 @@
 #include "admin/health/held_mail.h"
 #include "admin/problems/survey.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/periodic.h"
 #include "delivery/policy/rules.h"
 #include "outbound/route/hop.h"
@@ -49,21 +49,19 @@ static void check_disk_holders(struct ph_survey *survey)
 {
     const struct ph_admin *admin = survey->op->admin;
     struct ph_health_finding disk = {0};
-    json_t *state = NULL;
+    json_auto_t *state = NULL;
     ph_health_disk(admin->data_dir, admin->message_max_bytes, &disk);
     if (disk.status == PH_HEALTHY) {
         return;
     }
     (void)!ph_backup_state_read(admin, &state, NULL);
-    json_t *holders = ph_disk_holders(admin->data_dir, state);
+    json_auto_t *holders = ph_disk_holders(admin->data_dir, state);
     for (size_t i = 0; i < json_array_size(holders); i++) {
         const json_t *holder = json_array_get(holders, i);
         const char *command = ph_json_text_or_empty(holder, "command");
         ph_survey_add(survey, (struct ph_problem){PH_PROBLEM_DISK_HELD, ph_json_text_or_empty(holder, "text"),
                                                   command, .command = command});
     }
-    json_decref(holders);
-    json_decref(state);
 }
 
 static bool fails_by_outage(const struct ph_periodic_status *job)
@@ -106,7 +104,7 @@ static void check_jobs(struct ph_survey *survey, bool is_store_down)
     const struct ph_admin *admin = survey->op->admin;
     struct ph_arena *arena = &survey->op->arena;
     size_t count = 0;
-    struct ph_periodic_status *jobs = ph_periodics_list(admin->log->jobs, &count);
+    PH_LOCAL_HEAP struct ph_periodic_status *jobs = ph_periodics_list(admin->log->jobs, &count);
     const bool is_cut_off = !is_store_down && check_datacenters(survey, jobs, count);
     for (const struct ph_periodic_status *job = jobs; count > 0 && job < jobs + count; job++) {
         if (fails_by_outage(job) && (is_store_down || (is_cut_off && needs_every_datacenter(job)))) {
@@ -124,7 +122,6 @@ static void check_jobs(struct ph_survey *survey, bool is_store_down)
             ph_survey_add(survey, problem);
         }
     }
-    free(jobs);
 }
 
 static void check_route_ports(struct ph_survey *survey)

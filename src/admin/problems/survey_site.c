@@ -199,7 +199,7 @@ struct dns_progress {
 static void add_name(struct ph_survey *survey, const char *name, struct dns_progress *progress)
 {
     struct ph_arena *arena = &survey->op->arena;
-    json_t *state = ph_dns_watch_get(survey->op->admin->dns_watch, name, &progress->is_running);
+    json_auto_t *state = ph_dns_watch_get(survey->op->admin->dns_watch, name, &progress->is_running);
     const json_t *problems = json_object_get(state, "problems");
     const char *text = "";
     for (size_t i = 0; i < json_array_size(problems); i++) {
@@ -227,7 +227,6 @@ static void add_name(struct ph_survey *survey, const char *name, struct dns_prog
         progress->oldest_ms =
             progress->checked++ == 0 || time_ms < progress->oldest_ms ? time_ms : progress->oldest_ms;
     }
-    json_decref(state);
 }
 
 /* Returns the member "dns" of the result. */

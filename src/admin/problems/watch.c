@@ -10,6 +10,7 @@
 #include "admin/problems/survey.h"
 #include "auth/grant.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 
@@ -53,8 +54,7 @@ static json_t *text_of(const char *text)
 json_t *ph_problem_item(struct ph_problem problem)
 {
     const struct ph_problem_kind *kind = &ph_problem_kinds[problem.id];
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     const char *id = ph_arena_printf(&arena, "%s/%s/%s", kind->name, problem.domain, problem.subject);
     json_t *item = json_pack(
         "{s:o, s:s, s:s, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:b, s:s*, s:s*}", "id", text_of(id),
@@ -68,7 +68,6 @@ json_t *ph_problem_item(struct ph_problem problem)
     if (problem.bytes > 0) {
         json_object_set_new(item, "bytes", json_integer((json_int_t)problem.bytes));
     }
-    ph_arena_fini(&arena);
     return item;
 }
 
@@ -113,15 +112,13 @@ json_t *ph_problem_item_for(const struct ph_admin *admin, const struct ph_grant 
 
 static json_t *own_items(const struct ph_problem_watch *watch)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     size_t count = 0;
     json_t *items = json_array();
-    ph_arena_init(&arena, 0);
     const struct ph_problem *problems = ph_problems_list(watch->admin->log, &arena, &count);
     for (size_t i = 0; i < count; i++) {
         json_array_append_new(items, ph_problem_item(problems[i]));
     }
-    ph_arena_fini(&arena);
     return items;
 }
 
@@ -215,7 +212,7 @@ static void learn_all(struct ph_problem_watch *watch, json_t *rows)
 static void merge(json_t *all, const json_t *items, const char *server, bool with_site)
 {
     for (size_t i = 0; i < json_array_size(items); i++) {
-        json_t *item = json_deep_copy(json_array_get(items, i));
+        json_auto_t *item = json_deep_copy(json_array_get(items, i));
         const char *id = ph_json_text_or_empty(item, "id");
         json_t *known = json_object_get(all, id);
         const bool is_of_site = ph_json_flag(item, "of_site");
@@ -237,7 +234,6 @@ static void merge(json_t *all, const json_t *items, const char *server, bool wit
             (known == NULL || ph_problem_item_severity(known) < ph_problem_item_severity(item))) {
             json_object_set(all, id, item);
         }
-        json_decref(item);
     }
 }
 
@@ -245,7 +241,7 @@ static void merge(json_t *all, const json_t *items, const char *server, bool wit
 static json_t *list_all(const struct ph_problem_watch *watch, const json_t *own, json_t *rows,
                         bool with_silent)
 {
-    json_t *all = json_object();
+    json_auto_t *all = json_object();
     json_t *list = json_array();
     merge(all, own, is_in_cluster(watch) ? watch->options.hostname : NULL, true);
     for (void *at = json_object_iter(rows); at != NULL; at = json_object_iter_next(rows, at)) {
@@ -261,17 +257,16 @@ static json_t *list_all(const struct ph_problem_watch *watch, const json_t *own,
             }
         }
     }
-    json_decref(all);
     return list;
 }
 
 json_t *ph_problem_watch_list(struct ph_problem_watch *watch)
 {
     struct ph_error err = {0};
-    json_t *rows = json_object();
+    json_auto_t *rows = json_object();
     const int result = read_rows(watch, rows, &err);
     learn_all(watch, rows);
-    json_t *own = own_items(watch);
+    json_auto_t *own = own_items(watch);
     if (result != PH_OK && is_in_cluster(watch)) {
         char text[sizeof err.text + 64];
         (void)snprintf(text, sizeof text, "cannot read the problems of the other servers: %s", err.text);
@@ -279,10 +274,7 @@ json_t *ph_problem_watch_list(struct ph_problem_watch *watch)
         json_array_append_new(
             own, ph_problem_item(ph_problem_completed(problem, ph_real_us(watch->admin->clock))));
     }
-    json_t *list = list_all(watch, own, rows, false);
-    json_decref(own);
-    json_decref(rows);
-    return list;
+    return list_all(watch, own, rows, false);
 }
 
 /* ---- The job ---- */
@@ -362,14 +354,13 @@ static void wake_soon(void *ctx)
  * the others have written their rows again, so the first run sends nothing. */
 static void send_mail(struct ph_problem_watch *watch, const json_t *own, json_t *rows, bool has_rows)
 {
-    json_t *items = list_all(watch, own, rows, true);
+    json_auto_t *items = list_all(watch, own, rows, true);
     const struct ph_problem_mail_run mail_run = {.items = items,
                                                  .is_partial = !has_rows,
                                                  .may_send =
                                                      !has_rows || !watch->is_cut_off || !is_in_cluster(watch),
                                                  .job = watch->job};
     ph_problem_mail_run(watch->mail, &mail_run);
-    json_decref(items);
 }
 
 static int run(void *ctx, struct ph_error *err)

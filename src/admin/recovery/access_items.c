@@ -18,6 +18,7 @@
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/tokens.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "db/account_index.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/user/scripts.h"
@@ -356,13 +357,13 @@ static int list_partition(struct reading *r)
 static int list_subject(struct reading *r)
 {
     struct ph_subject bound = {0};
-    const int result = ph_subject_get(r->admin->accounts, ph_bytes_str(r->user), r->arena, &bound, r->err);
-    if (result == PH_OK && bound.subject.len > 0) {
+    PH_TRY(ph_subject_get(r->admin->accounts, ph_bytes_str(r->user), r->arena, &bound, r->err));
+    if (bound.subject.len > 0) {
         struct ph_access_item *item = add_own(r, "", r->user);
         item->value = ph_arena_bytes(r->arena, bound.subject);
         item->place[0] = text_of(r, bound.issuer);
     }
-    return result;
+    return PH_OK;
 }
 
 /* The scopes of a user's token are the user's name. Those of another one change only when it loses a domain. */
@@ -491,7 +492,7 @@ static int list_redirects(struct reading *r)
         .admin = r->admin, .user = ph_bytes_str(r->user), .arena = r->arena, .err = r->err};
     struct ph_script_list scripts = {0};
     struct ph_bytes active = {0};
-    json_t *found = NULL;
+    json_auto_t *found = NULL;
     int result = ph_scripts_list(r->admin->mailboxes, &administrator, job.user, r->arena, &scripts, r->err);
     for (size_t i = 0; result == PH_OK && i < scripts.count; i++) {
         if (scripts.items[i].is_active) {
@@ -508,7 +509,6 @@ static int list_redirects(struct reading *r)
             (void)add_own(r, to, ph_arena_printf(r->arena, "%s to %s", r->user, to));
         }
     }
-    json_decref(found);
     return result;
 }
 
@@ -548,14 +548,14 @@ static int list_kind(struct reading *r)
         return ph_fail(r->err, PH_EBUG, "the kind %s cannot be compared", r->kind->name);
     }
     r->rows.count = 0;
-    int result = lister.is_per_user ? PH_OK : lister.list(r);
-    for (void *at = json_object_iter(r->subjects); result == PH_OK && lister.is_per_user && at != NULL;
+    PH_TRY(lister.is_per_user ? PH_OK : lister.list(r));
+    for (void *at = json_object_iter(r->subjects); lister.is_per_user && at != NULL;
          at = json_object_iter_next(r->subjects, at)) {
         r->user = text_of(r, ph_bytes_str(json_object_iter_key(at)));
         r->rows.count = 0;
-        result = lister.list(r);
+        PH_TRY(lister.list(r));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_access_items_read(const struct ph_access_job *job, const struct ph_admin *reference,

@@ -9,6 +9,7 @@
 #include "admin/account/user_record.h"
 #include "admin/recovery/access_items.h"
 #include "admin/recovery/person.h"
+#include "base/local.h"
 #include "db/holds.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/user/scripts.h"
@@ -49,11 +50,10 @@ static int write_state(const struct writing *w)
     if (item->place[1] != NULL) {
         name = ph_arena_printf(job->arena, "%s\t%s", name, item->place[1] + skipped);
     }
-    const int result = item->kind->id == PH_RULE_HOLD ? ph_db_admit_holds(job->admin->db, job->err) : PH_OK;
-    return result == PH_OK ? ph_account_state_set(ph_accounts_states(job->admin->accounts),
-                                                  (enum ph_account_state)item->kind->id, ph_bytes_str(name),
-                                                  w->is_end ? PH_BYTES("") : item->value, job->err)
-                           : result;
+    PH_TRY(item->kind->id == PH_RULE_HOLD ? ph_db_admit_holds(job->admin->db, job->err) : PH_OK);
+    return ph_account_state_set(ph_accounts_states(job->admin->accounts),
+                                (enum ph_account_state)item->kind->id, ph_bytes_str(name),
+                                w->is_end ? PH_BYTES("") : item->value, job->err);
 }
 
 static int write_entry(struct writing *w)
@@ -73,11 +73,10 @@ static int close_user(const struct writing *w)
     const struct ph_access_job *job = w->job;
     const struct ph_account_job account = {
         .admin = job->admin, .user = ph_bytes_str(w->item->name), .arena = job->arena, .err = job->err};
-    int result = ph_user_set_suspended(job->admin->accounts, account.user, true, job->err);
-    result = result == PH_OK ? ph_account_clear(&account, PH_ACCOUNT_LEAVE, NULL) : result;
-    return result == PH_OK ? ph_account_state_set(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_CLOSED,
-                                                  account.user, PH_BYTES("1"), job->err)
-                           : result;
+    PH_TRY(ph_user_set_suspended(job->admin->accounts, account.user, true, job->err));
+    PH_TRY(ph_account_clear(&account, PH_ACCOUNT_LEAVE, NULL));
+    return ph_account_state_set(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_CLOSED, account.user,
+                                PH_BYTES("1"), job->err);
 }
 
 /* The link comes first: the password marks the change as done. */
@@ -152,8 +151,8 @@ static int write_item(const struct ph_access_job *job, const struct ph_access_it
     const struct ph_access_item *owner = ph_access_items_find(own, item->owner);
     struct writing w = {job, own, item, is_end, ph_bytes_str(owner == NULL ? "" : owner->name)};
     ph_plan_init(&w.plan, job->arena);
-    const int result = write_kind(&w);
-    return result == PH_OK && w.plan.count > 0 ? ph_db_apply(job->admin->db, &w.plan, job->err) : result;
+    PH_TRY(write_kind(&w));
+    return w.plan.count > 0 ? ph_db_apply(job->admin->db, &w.plan, job->err) : PH_OK;
 }
 
 int ph_access_item_put(const struct ph_access_job *job, const struct ph_access_items *own,

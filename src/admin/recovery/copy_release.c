@@ -7,6 +7,7 @@
 #include "admin/recovery/lost_access.h"
 #include "admin/recovery/recovery.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "db/optional.h"
 #include "mailbox/user/move.h"
 #include "migrate/store/settle.h"
@@ -106,8 +107,8 @@ static int lock_down(struct settling *s, struct ph_bytes user, json_t *done)
         "%s is locked down, because the copy has only part of a rename or removal, and its settings may be another "
         "person's: review `posthouse user show`, set a password, and run `posthouse user resume`",
         text_of(s, user));
-    const int result = ph_account_state_set(s->states, PH_ACCOUNT_SUSPENDED, user, PH_BYTES("1"), s->err);
-    return result == PH_OK ? ph_account_clear(&job, PH_ACCOUNT_LOCKDOWN, NULL) : result;
+    PH_TRY(ph_account_state_set(s->states, PH_ACCOUNT_SUSPENDED, user, PH_BYTES("1"), s->err));
+    return ph_account_clear(&job, PH_ACCOUNT_LOCKDOWN, NULL);
 }
 
 /* Reports whether FROM was renamed to TO, and no new user has the name. A failed read counts as no. */
@@ -132,28 +133,25 @@ static int settle_name(struct settling *s, struct ph_bytes name, json_t *done)
     if (ph_account_check_not_moving(s->states, name, NULL) != PH_OK) {
         return PH_OK;
     }
-    int result = ph_settle_find_successor(&s->store, name, &s->arena, &successor, s->err);
-    result = result == PH_OK ? ph_settle_was_replaced(&s->store, name, &was_replaced, s->err) : result;
-    if (result == PH_OK && successor.len > 0 && is_plain_rename(s, name, successor)) {
+    PH_TRY(ph_settle_find_successor(&s->store, name, &s->arena, &successor, s->err));
+    PH_TRY(ph_settle_was_replaced(&s->store, name, &was_replaced, s->err));
+    if (successor.len > 0 && is_plain_rename(s, name, successor)) {
         /* With these two, it is an interrupted rename like any other. */
-        result = ph_account_state_set(s->states, PH_ACCOUNT_MOVING_FROM, successor, name, s->err);
-        return result == PH_OK
-                   ? ph_account_state_set(s->states, PH_ACCOUNT_MOVING_TO, name, successor, s->err)
-                   : result;
+        PH_TRY(ph_account_state_set(s->states, PH_ACCOUNT_MOVING_FROM, successor, name, s->err));
+        return ph_account_state_set(s->states, PH_ACCOUNT_MOVING_TO, name, successor, s->err);
     }
-    result = result == PH_OK && (successor.len > 0 || was_replaced) ? lock_down(s, name, done) : result;
-    return result == PH_OK && successor.len > 0 ? lock_down(s, successor, done) : result;
+    PH_TRY(successor.len > 0 || was_replaced ? lock_down(s, name, done) : PH_OK);
+    return successor.len > 0 ? lock_down(s, successor, done) : PH_OK;
 }
 
 static int settle_names(struct settling *s)
 {
-    json_t *done = json_object();
-    int result = list_names(s);
-    for (size_t i = 0; result == PH_OK && i < s->names.list.count; i++) {
-        result = settle_name(s, s->names.list.items[i], done);
+    json_auto_t *done = json_object();
+    PH_TRY(list_names(s));
+    for (size_t i = 0; i < s->names.list.count; i++) {
+        PH_TRY(settle_name(s, s->names.list.items[i], done));
     }
-    json_decref(done);
-    return result;
+    return PH_OK;
 }
 
 /* ---- Commands that the source had begun ---- */

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "account/identity.h"
+#include "base/local.h"
 #include "store/account/directory_link.h"
 #include "store/account/user.h"
 
@@ -43,11 +44,10 @@ static int offer(struct search *s, struct ph_bytes name, bool needs_entry)
 static int offer_entry(struct search *s)
 {
     struct ph_bytes linked = {0};
-    int result = s->person->name.len > 0 ? offer(s, s->person->name, true) : PH_OK;
-    result = result == PH_OK
-                 ? ph_store_directory_link_get(s->admin->db, s->person->entry, s->arena, &linked, s->err)
-                 : result;
-    if (result == PH_OK && linked.len > 0) {
+    PH_TRY(s->person->name.len > 0 ? offer(s, s->person->name, true) : PH_OK);
+    PH_TRY(ph_store_directory_link_get(s->admin->db, s->person->entry, s->arena, &linked, s->err));
+    int result = PH_OK;
+    if (linked.len > 0) {
         result = ph_user_check(s->admin->accounts, linked, s->err); /* may rename the account */
         result = result == PH_OK || result == PH_ENOTFOUND
                      ? ph_store_directory_link_get(s->admin->db, s->person->entry, s->arena, &linked, s->err)
@@ -89,16 +89,13 @@ static int skip_key(struct ph_bytes other_name, void *ctx)
 {
     const struct skipping *s = ctx;
     struct ph_account_states *states = ph_accounts_states(s->admin->accounts);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes name;
-    ph_arena_init(&arena, 0);
     const struct ph_bytes key = ph_identity_key(ph_accounts_states(s->other->accounts), other_name, &arena);
-    int result = ph_identity_find(states, key, &arena, &name)
-                     ? ph_store_user_check(s->admin->db, name, s->err)
-                     : PH_OK;
-    result = result == PH_ENOTFOUND ? ph_identity_skip_key(states, name, s->err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    const int result = ph_identity_find(states, key, &arena, &name)
+                           ? ph_store_user_check(s->admin->db, name, s->err)
+                           : PH_OK;
+    return result == PH_ENOTFOUND ? ph_identity_skip_key(states, name, s->err) : result;
 }
 
 int ph_person_skip_keys(const struct ph_admin *admin, const struct ph_admin *other, struct ph_error *err)

@@ -3,6 +3,7 @@
 #include "admin/recovery/recovery.h"
 
 #include "admin/recovery/recovery-private.h"
+#include "base/local.h"
 
 static int take_content(void *ctx, struct ph_bytes bytes, struct ph_error *err)
 {
@@ -53,26 +54,19 @@ static int ask_old(void *ctx, struct ph_bytes request, ph_migration_write *write
 
 int ph_recovery_identity(const struct ph_admin *admin, struct ph_source_info *out_info, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_migration_store store = ph_admin_migration_store(admin, &arena);
-    const int result =
-        ph_source_info_ask(&(struct ph_migration_options){.ask = ask_old, .ctx = &store}, out_info, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_source_info_ask(&(struct ph_migration_options){.ask = ask_old, .ctx = &store}, out_info, err);
 }
 
 int ph_recovery_prepare(const struct ph_admin *restored, const struct ph_admin *replaced,
                         struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_source_info source;
-    ph_arena_init(&arena, 0);
     const struct ph_migration_store store = ph_admin_migration_store(restored, &arena);
-    int result = ph_recovery_identity(replaced, &source, err);
-    result = result == PH_OK ? ph_baseline_record_restore(&store, source.identity, err) : result;
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_recovery_identity(replaced, &source, err));
+    return ph_baseline_record_restore(&store, source.identity, err);
 }
 
 static int begin(struct ph_recovery_run *run)

@@ -5,6 +5,7 @@
 #include "admin/account/account_restore.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/recovery-private.h"
+#include "base/local.h"
 #include "store/account/user.h"
 #include "store/mailbox/acl.h"
 
@@ -19,7 +20,7 @@ static int locate(struct ph_recovery_run *run, struct ph_bytes key, const char *
                   struct ph_user_row *out_row, struct ph_recovery_account *out)
 {
     struct ph_bytes name = {0};
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     *out_row = (struct ph_user_row){0};
     int result = ph_identity_find(run->states, key, run->arena, &name)
                      ? ph_store_user_get(run->old.db, name, run->arena, out_row, run->err)
@@ -41,7 +42,6 @@ static int locate(struct ph_recovery_run *run, struct ph_bytes key, const char *
     out->user = ph_recovery_text(run, answer, "user");
     out->is_removed = json_is_true(json_object_get(answer, "removed"));
     out->is_new = json_is_true(json_object_get(answer, "new")) && out_row->name.len > 0;
-    json_decref(answer);
     return result;
 }
 
@@ -112,9 +112,9 @@ int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
                         struct ph_recovery_account *out_account)
 {
     const struct ph_recovery *recovery = run->recovery;
-    int result = ph_recovery_locate(run, key, out_account);
-    if (result != PH_OK || out_account->user != NULL || !out_account->is_new) {
-        return result;
+    PH_TRY(ph_recovery_locate(run, key, out_account));
+    if (out_account->user != NULL || !out_account->is_new) {
+        return PH_OK;
     }
     const char *name = out_account->old_name;
     const struct ph_account_restore restore = {.user = name,
@@ -123,23 +123,19 @@ int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
                                                .spool_directory = run->old.spool_directory,
                                                .live = recovery->live};
     struct ph_user_row row = {0};
-    json_t *settings = json_object();
-    json_t *answer = NULL;
-    result = ph_store_user_get(run->old.db, ph_bytes_str(name), run->arena, &row, run->err);
-    result = result == PH_OK ? copy_denials(run, name) : result;
-    if (result == PH_OK) {
-        result = ph_account_restore_login(&restore, recovery->old, &row, ph_arena_strdup(run->arena, key),
-                                          settings, &answer, run->err);
-    }
-    if (result == PH_OK && !json_is_true(json_object_get(answer, "exists"))) {
+    json_auto_t *settings = json_object();
+    json_auto_t *answer = NULL;
+    PH_TRY(ph_store_user_get(run->old.db, ph_bytes_str(name), run->arena, &row, run->err));
+    PH_TRY(copy_denials(run, name));
+    PH_TRY(ph_account_restore_login(&restore, recovery->old, &row, ph_arena_strdup(run->arena, key), settings,
+                                    &answer, run->err));
+    if (!json_is_true(json_object_get(answer, "exists"))) {
         out_account->user = name;
         json_object_set_new(run->added, name, json_true());
         ph_baseline_put(&run->recovered, PH_BASELINE_ACCOUNT, key);
         recovery->user_added(recovery->ctx, name, ph_bytes_eq(row.alg, PH_BYTES("ldap")));
     }
-    json_decref(settings);
-    json_decref(answer);
-    return result;
+    return PH_OK;
 }
 
 static int note_domain(struct ph_bytes domain, void *ctx)
@@ -149,15 +145,14 @@ static int note_domain(struct ph_bytes domain, void *ctx)
 
 int ph_recovery_domains(struct ph_recovery_run *run)
 {
-    json_t *names = json_array();
-    int result = ph_domain_list(run->recovery->old->accounts, note_domain, names, run->err);
-    for (size_t i = 0; result == PH_OK && !run->recovery->is_dry && i < json_array_size(names); i++) {
-        result =
-            ph_recovery_ask(run, json_pack("{s:s, s:O}", "step", "domain", "name", json_array_get(names, i)),
-                            NULL, NULL, NULL);
+    json_auto_t *names = json_array();
+    PH_TRY(ph_domain_list(run->recovery->old->accounts, note_domain, names, run->err));
+    for (size_t i = 0; !run->recovery->is_dry && i < json_array_size(names); i++) {
+        PH_TRY(ph_recovery_ask(run,
+                               json_pack("{s:s, s:O}", "step", "domain", "name", json_array_get(names, i)),
+                               NULL, NULL, NULL));
     }
-    json_decref(names);
-    return result;
+    return PH_OK;
 }
 
 int ph_recovery_choose(struct ph_recovery_run *run)

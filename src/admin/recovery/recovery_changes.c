@@ -5,6 +5,7 @@
 #include "account/record_rows.h"
 #include "admin/account/rule_types.h"
 #include "admin/recovery/recovery-private.h"
+#include "base/local.h"
 #include "store/account/user.h"
 
 struct describing {
@@ -67,12 +68,11 @@ static int describe_removal(struct describing *d, const char *name, bool is_reus
 {
     struct ph_recovery_run *run = d->run;
     struct ph_bytes present = {0};
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const int result = ph_recovery_ask(
         run, json_pack("{s:s, s:s, s:I}", "step", "holder", "name", name, "at", (json_int_t)INT64_MAX), NULL,
         NULL, &answer);
     const struct ph_bytes key = ph_bytes_str(ph_recovery_text(run, answer, "key"));
-    json_decref(answer);
     if (result == PH_OK && (ph_identity_was_removed(run->states, key, run->arena) ||
                             (!is_reused && (!ph_identity_find(run->states, key, run->arena, &present) ||
                                             ph_bytes_eq(present, ph_bytes_str(name)))))) {
@@ -86,15 +86,15 @@ static int describe_user(struct describing *d, const struct ph_flat_row *old, co
     struct ph_recovery_run *run = d->run;
     const char *name = text_of(run, (old != NULL ? old : live)->at[0].bytes);
     struct ph_recovery_account account;
-    int result = live != NULL ? describe_removal(d, name, old != NULL) : PH_OK;
+    PH_TRY(live != NULL ? describe_removal(d, name, old != NULL) : PH_OK);
     /* Additions and renames in the directory apply here too. */
-    if (result != PH_OK || old == NULL || (is_in_directory(old) && (live == NULL || is_in_directory(live)))) {
-        return result;
+    if (old == NULL || (is_in_directory(old) && (live == NULL || is_in_directory(live)))) {
+        return PH_OK;
     }
     const struct ph_bytes key = ph_identity_key(run->states, ph_bytes_str(name), run->arena);
-    result = ph_recovery_locate(run, key, &account);
-    if (result != PH_OK || account.is_removed || json_object_get(run->added, name) != NULL) {
-        return result;
+    PH_TRY(ph_recovery_locate(run, key, &account));
+    if (account.is_removed || json_object_get(run->added, name) != NULL) {
+        return PH_OK;
     }
     if (account.user == NULL) {
         report(d, "user", name,

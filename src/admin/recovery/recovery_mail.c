@@ -10,6 +10,7 @@
 #include "account/identity.h"
 #include "admin/account/account_restore.h"
 #include "admin/recovery/recovery-private.h"
+#include "base/local.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/name.h"
@@ -192,11 +193,9 @@ static void on_problem(void *ctx, const char *where, const char *text)
 
 static const char *shown_name(struct account *a, struct ph_bytes name)
 {
-    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(shown, SIZE_MAX);
     ph_mailbox_name_format(name, ph_mailboxes_separator(a->run->old.mailboxes), &shown);
-    const char *text = ph_arena_strdup(&a->arena, ph_buf_view(&shown));
-    ph_buf_fini(&shown);
-    return text;
+    return ph_arena_strdup(&a->arena, ph_buf_view(&shown));
 }
 
 /* Reports whether a new live mailbox NAME can inherit shares. */

@@ -8,6 +8,7 @@
 #include "account/address.h"
 #include "account/identity.h"
 #include "admin/recovery/recovery-private.h"
+#include "base/local.h"
 #include "jmap/account/submission_track.h"
 #include "migrate/store/queued.h"
 #include "store/account/submission.h"
@@ -35,12 +36,9 @@ static int list_targets(struct ph_recovery_run *run, struct ph_bytes name, json_
 {
     const struct ph_admin_peer *old = &run->recovery->old_peer;
     const struct ph_admin_sink sink = {.ctx = out, .item = add_target};
-    json_t *answer = NULL;
-    const int result =
-        old->ask(old->ctx, "alias list", json_pack("{s:s}", "address", ph_arena_strdup(run->arena, name)),
-                 NULL, &sink, &answer, run->err);
-    json_decref(answer);
-    return result;
+    json_auto_t *answer = NULL;
+    return old->ask(old->ctx, "alias list", json_pack("{s:s}", "address", ph_arena_strdup(run->arena, name)),
+                    NULL, &sink, &answer, run->err);
 }
 
 /* Sets *OUT_KEY to the old account that NAME means, or leaves it empty. */
@@ -104,18 +102,18 @@ static int resolve(const struct parties *p, struct ph_bytes *name, struct ph_byt
     struct ph_recovery_run *run = p->run;
     struct ph_bytes local = {0};
     struct ph_bytes domain = {0};
-    int result = find_old_holder(p, *name, out_key);
-    if (result != PH_OK || out_key->len > 0 || !ph_address_split(*name, &local, &domain)) {
-        return result;
+    PH_TRY(find_old_holder(p, *name, out_key));
+    if (out_key->len > 0 || !ph_address_split(*name, &local, &domain)) {
+        return PH_OK;
     }
-    result = list_targets(run, *name, out_targets);
+    const int result = list_targets(run, *name, out_targets);
     const size_t tag = ph_bytes_find(local, (uint8_t)run->recovery->old->subaddress_separator);
     if (result != PH_OK || json_array_size(out_targets) > 0 || tag == 0 || tag >= local.len) {
         return result;
     }
     *name = ph_address_join(ph_bytes_first(local, tag), domain, run->arena);
-    result = find_old_holder(p, *name, out_key);
-    return result == PH_OK && out_key->len == 0 ? list_targets(run, *name, out_targets) : result;
+    PH_TRY(find_old_holder(p, *name, out_key));
+    return out_key->len == 0 ? list_targets(run, *name, out_targets) : PH_OK;
 }
 
 static int check_address(struct parties *p, const char *address)
@@ -131,40 +129,31 @@ static int check_address(struct parties *p, const char *address)
     }
     struct ph_recovery_account account = {0};
     struct ph_bytes key = {0};
-    json_t *targets = json_array();
-    json_t *live = NULL;
-    int result = resolve(p, &name, &key, targets);
+    json_auto_t *targets = json_array();
+    json_auto_t *live = NULL;
+    PH_TRY(resolve(p, &name, &key, targets));
     const char *text = ph_arena_strdup(run->arena, name);
-    result = result == PH_OK && key.len > 0 ? ph_recovery_provide(run, key, &account) : result;
-    if (result == PH_OK) {
-        result = ph_recovery_ask(run,
-                                 json_pack("{s:s, s:s, s:I}", "step", "holder", "name", text, "at",
-                                           (json_int_t)p->message->queued_us),
-                                 NULL, NULL, &live);
-    }
-    if (result == PH_OK) {
-        result = key.len > 0 ? check_account(p, address, text, &account, key, live)
-                             : check_mapping(p, text, targets, live);
-    }
-    json_decref(targets);
-    json_decref(live);
-    return result;
+    PH_TRY(key.len > 0 ? ph_recovery_provide(run, key, &account) : PH_OK);
+    PH_TRY(ph_recovery_ask(
+        run,
+        json_pack("{s:s, s:s, s:I}", "step", "holder", "name", text, "at", (json_int_t)p->message->queued_us),
+        NULL, NULL, &live));
+    return key.len > 0 ? check_account(p, address, text, &account, key, live)
+                       : check_mapping(p, text, targets, live);
 }
 
 /* PH_ECONFLICT: the message could reach, or count as that of, another person. */
 static int check_parties(struct parties *p)
 {
     const struct ph_queue_message *message = p->message;
-    int result = check_address(p, message->user);
-    result = result == PH_OK ? check_address(p, message->sender) : result;
-    for (unsigned i = 0; result == PH_OK && i < message->recipient_count; i++) {
+    PH_TRY(check_address(p, message->user));
+    PH_TRY(check_address(p, message->sender));
+    for (unsigned i = 0; i < message->recipient_count; i++) {
         if (message->recipients[i].result.state == PH_QUEUE_PENDING) {
-            result = check_address(p, message->recipients[i].address);
+            PH_TRY(check_address(p, message->recipients[i].address));
         }
     }
-    return result == PH_OK && p->differs && p->removed != NULL
-               ? ph_fail(p->run->err, PH_ECONFLICT, "%s", p->removed)
-               : result;
+    return p->differs && p->removed != NULL ? ph_fail(p->run->err, PH_ECONFLICT, "%s", p->removed) : PH_OK;
 }
 
 /* ---- The JMAP submission ---- */
@@ -237,9 +226,7 @@ static int recover_queued(struct ph_recovery_run *run, const struct ph_uuid *id)
                           ph_arena_printf(run->arena, "not recovered: %s", run->err->text));
         return PH_OK;
     }
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(result);
     recovery->queued(recovery->ctx, text);
     ph_baseline_put(&run->recovered, PH_BASELINE_QUEUED, ph_baseline_name(id));
     return ph_recovery_note(run);
@@ -253,14 +240,14 @@ static bool is_known(const struct ph_buf *keys, enum ph_baseline_kind kind, cons
 /* Reports the copied messages that have left the old queue and are still in the live one. */
 static int report_finished(struct ph_recovery_run *run, const struct ph_queued_ids *old)
 {
-    struct ph_buf live = PH_BUF(SIZE_MAX);
-    struct ph_buf remaining = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(live, SIZE_MAX);
+    PH_LOCAL_BUF(remaining, SIZE_MAX);
     for (size_t i = 0; i < old->list.count; i++) {
         ph_baseline_put(&remaining, PH_BASELINE_QUEUED, ph_baseline_name(&old->list.items[i]));
     }
     ph_baseline_sort(&remaining);
-    const int result = ph_recovery_ask(run, json_pack("{s:s}", "step", "queued"), NULL, &live, NULL);
-    for (size_t at = 0; result == PH_OK && at + PH_UUID_BYTES <= live.len; at += PH_UUID_BYTES) {
+    PH_TRY(ph_recovery_ask(run, json_pack("{s:s}", "step", "queued"), NULL, &live, NULL));
+    for (size_t at = 0; at + PH_UUID_BYTES <= live.len; at += PH_UUID_BYTES) {
         struct ph_uuid id;
         char text[PH_UUID_TEXT_LEN + 1];
         memcpy(id.b, live.ptr + at, PH_UUID_BYTES);
@@ -270,9 +257,7 @@ static int report_finished(struct ph_recovery_run *run, const struct ph_queued_i
             run->recovery->change(run->recovery->ctx, "queued message", text, "sent, bounced or deleted");
         }
     }
-    ph_buf_fini(&live);
-    ph_buf_fini(&remaining);
-    return result;
+    return PH_OK;
 }
 
 int ph_recovery_queue(struct ph_recovery_run *run)

@@ -8,6 +8,7 @@
 #include "admin/account/script_import.h"
 #include "admin/recovery/restore-private.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/thread.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/user.h"
@@ -57,13 +58,12 @@ static void on_problem(void *ctx, const char *where, const char *text)
 /* Keeps a second restore of the user, on any server, from adding the same messages. A server of an earlier release has no leases. */
 static int lease(struct account *a, bool ends, struct ph_error *err)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     a->leased_us = ph_now_us();
     const int result =
         a->r->live->ask(a->r->live->ctx, "import lease",
                         json_pack("{s:s, s:s, s:b}", "user", a->user, "holder", a->holder, "ends", ends),
                         NULL, NULL, &answer, err);
-    json_decref(answer);
     return result == PH_EINVALID ? PH_OK : result;
 }
 
@@ -201,7 +201,7 @@ static int restore_login(struct account *a)
                                                .is_dry = r->is_dry,
                                                .spool_directory = r->options->spool_directory,
                                                .live = *r->live};
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const int result =
         ph_account_restore_login(&restore, r->backup, &a->row, a->key, a->settings, &answer, r->err);
     a->is_missing = result == PH_OK && !json_is_true(json_object_get(answer, "exists"));
@@ -213,7 +213,6 @@ static int restore_login(struct account *a)
                             is_in_directory ? "its directory entry" : "the password from the backup"));
         report_omissions(a, json_object_get(answer, "skipped"));
     }
-    json_decref(answer);
     return result;
 }
 
@@ -343,10 +342,10 @@ static int restore_content(struct account *a)
                         json_pack("{s:s, s:s, s:b, s:O}", "user", a->user, "key", a->live_key, "was_missing",
                                   a->is_missing, "shares", json_object_get(a->settings, "shares")));
     ph_restore_survey_shares(r, a->backup_user);
-    int result = a->is_missing ? ph_restore_auto_reply(r, a->backup_user) : PH_OK;
-    result = result == PH_OK ? restore_mail(a) : result;
-    result = result == PH_OK ? ph_restore_special_uses(r, a->backup_user) : result;
-    return result == PH_OK ? restore_scripts(a) : result;
+    PH_TRY(a->is_missing ? ph_restore_auto_reply(r, a->backup_user) : PH_OK);
+    PH_TRY(restore_mail(a));
+    PH_TRY(ph_restore_special_uses(r, a->backup_user));
+    return restore_scripts(a);
 }
 
 int ph_restore_account(struct ph_restore *r, const char *name)

@@ -2,6 +2,7 @@
 /* Runs the operations that list or add single settings. A setting that cannot be added is a problem, and the restore continues. */
 #include "admin/recovery/restore-private.h"
 #include "base/json.h"
+#include "base/local.h"
 
 static int add_item(void *ctx, json_t *item, struct ph_error *err)
 {
@@ -13,20 +14,18 @@ static int add_item(void *ctx, json_t *item, struct ph_error *err)
 int ph_restore_list(struct ph_restore *r, const struct ph_admin_peer *store, const char *operation,
                     json_t *arguments, json_t **out_items)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     *out_items = json_array();
     const struct ph_admin_sink sink = {.ctx = *out_items, .item = add_item};
-    const int result = store->ask(store->ctx, operation, arguments, NULL, &sink, &answer, r->err);
-    json_decref(answer);
-    return result;
+    return store->ask(store->ctx, operation, arguments, NULL, &sink, &answer, r->err);
 }
 
 /* Returns the result as a new object, or NULL after a failure. */
 static json_t *ask(struct ph_restore *r, const char *operation, const struct ph_restore_change *change)
 {
     struct ph_error err = {0};
-    struct ph_spool content;
     json_t *answer = NULL;
+    PH_LOCAL(ph_spool_fini) struct ph_spool content;
     ph_spool_init(&content, r->options->spool_directory, change->content.len + 1, change->content.len + 1);
     int result = change->content.len == 0 ? PH_OK : ph_spool_write(&content, change->content, &err);
     if (result == PH_OK) {
@@ -37,7 +36,6 @@ static json_t *ask(struct ph_restore *r, const char *operation, const struct ph_
         ph_restore_report_problem(r, change->where,
                                   ph_arena_printf(&r->arena, "%s: %s", change->what, err.text));
     }
-    ph_spool_fini(&content);
     return answer;
 }
 

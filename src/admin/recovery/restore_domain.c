@@ -8,6 +8,7 @@
 #include "account/domain_tenure.h"
 #include "admin/recovery/restore-private.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "mailauth/keys.h"
 #include "store/account/quota_limit.h"
 
@@ -15,9 +16,9 @@
 static int check_rename(struct ph_restore *r, bool is_in_backup)
 {
     struct ph_accounts *accounts = r->backup->accounts;
-    json_t *answer = NULL;
-    int result = r->live->ask(r->live->ctx, "user locate", json_pack("{s:s}", "domain", r->domain), NULL,
-                              NULL, &answer, r->err);
+    json_auto_t *answer = NULL;
+    const int result = r->live->ask(r->live->ctx, "user locate", json_pack("{s:s}", "domain", r->domain),
+                                    NULL, NULL, &answer, r->err);
     const char *from = ph_json_text_or_empty(answer, "renamed_from");
     const char *to = ph_json_text_or_empty(answer, "renamed_to");
     const struct ph_domain_rename *known =
@@ -35,11 +36,10 @@ static int check_rename(struct ph_restore *r, bool is_in_backup)
                 "restore again, and repeat the rename",
                 to, to, from));
     } else if (is_newer && !is_in_backup) {
-        result = ph_fail(r->err, PH_ENOTFOUND,
-                         "generation %s is older than the domain's rename: use --domain %.120s",
-                         r->options->generation, from);
+        return ph_fail(r->err, PH_ENOTFOUND,
+                       "generation %s is older than the domain's rename: use --domain %.120s",
+                       r->options->generation, from);
     }
-    json_decref(answer);
     return result;
 }
 
@@ -90,17 +90,16 @@ static int add_name(struct ph_bytes user, void *ctx)
 
 static int restore_accounts(struct ph_restore *r)
 {
-    json_t *names = json_array();
-    const int result = ph_user_list(r->backup->accounts, ph_bytes_str(r->domain), add_name, names, r->err);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(names); i++) {
+    json_auto_t *names = json_array();
+    PH_TRY(ph_user_list(r->backup->accounts, ph_bytes_str(r->domain), add_name, names, r->err));
+    for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         if (ph_restore_account(r, name) != PH_OK) {
             ph_restore_report_problem(r, name, r->err->text);
             *r->err = (struct ph_error){0};
         }
     }
-    json_decref(names);
-    return result;
+    return PH_OK;
 }
 
 static int restore_quota(struct ph_restore *r)
@@ -110,15 +109,15 @@ static int restore_quota(struct ph_restore *r)
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     const struct ph_quota_limits *own = &limits[PH_QUOTA_DOMAIN];
     const struct ph_bytes anyone = ph_address_join(PH_BYTES("*"), ph_bytes_str(r->domain), &r->arena);
-    const int result = ph_store_quota_limits_get(r->backup->db, anyone, limits, r->err);
-    for (int type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    PH_TRY(ph_store_quota_limits_get(r->backup->db, anyone, limits, r->err));
+    for (int type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (own->is_set[type]) {
             json_t *arguments = json_pack("{s:s, s:s, s:i, s:I}", "type", "quota", "domain", r->domain, "key",
                                           type, "value", (json_int_t)own->max[type]);
             (void)ph_restore_import(r, &(struct ph_restore_change){r->domain, names[type], arguments, {0}});
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int restore_keys(struct ph_restore *r)
@@ -164,7 +163,7 @@ static void restore_mapping(struct ph_restore *r, const struct ph_restore_party 
 static int restore_source(struct ph_restore *r, const char *address)
 {
     struct ph_restore_party source = {0};
-    json_t *mappings = NULL;
+    json_auto_t *mappings = NULL;
     const json_t *own_copy = NULL;
     bool has_other = false;
     const int result = ph_restore_compare_mappings(r, address, &source, &mappings);
@@ -180,33 +179,30 @@ static int restore_source(struct ph_restore *r, const char *address)
     if (own_copy != NULL && has_other) {
         restore_mapping(r, &source, own_copy);
     }
-    json_decref(mappings);
     return result;
 }
 
 static int restore_mappings(struct ph_restore *r)
 {
-    json_t *all = NULL;
+    json_auto_t *all = NULL;
     const char *previous = "";
-    int result = ph_restore_list(r, r->backup_peer, "alias list", json_object(), &all);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(all); i++) {
+    PH_TRY(ph_restore_list(r, r->backup_peer, "alias list", json_object(), &all));
+    for (size_t i = 0; i < json_array_size(all); i++) {
         const char *address = ph_json_text(json_array_get(all, i), "address");
         if (strcmp(address, previous) != 0 && ph_restore_is_in_domain(r, address)) {
-            result = restore_source(r, address);
+            PH_TRY(restore_source(r, address));
         }
         previous = address;
     }
-    json_decref(all);
-    return result;
+    return PH_OK;
 }
 
 int ph_restore_domain(struct ph_restore *r)
 {
     int (*const steps[])(struct ph_restore *) = {restore_name, restore_accounts, restore_quota,
                                                  restore_keys, ph_restore_rules, restore_mappings};
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < sizeof steps / sizeof steps[0]; i++) {
-        result = steps[i](r);
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        PH_TRY(steps[i](r));
     }
-    return result;
+    return PH_OK;
 }

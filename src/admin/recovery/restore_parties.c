@@ -10,6 +10,7 @@
 #include "admin/recovery/restore-private.h"
 #include "auth/credential/valid_after.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "store/account/user.h"
 
 /* Deeper nesting than this is not followed. */
@@ -38,7 +39,7 @@ bool ph_restore_is_in_domain(const struct ph_restore *r, const char *address)
 int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
                       struct ph_restore_holder *out_holder)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const int result =
         r->live->ask(r->live->ctx, "user locate", json_pack("{s:s}", by, value), NULL, NULL, &answer, r->err);
     *out_holder = (struct ph_restore_holder){
@@ -48,7 +49,6 @@ int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
         .is_suspended = json_is_true(json_object_get(answer, "suspended")),
         .lockdown_s = (uint64_t)json_integer_value(json_object_get(answer, "valid_after")),
     };
-    json_decref(answer);
     return result;
 }
 
@@ -155,12 +155,13 @@ static int find_source(struct ph_restore *r, const char *source, struct ph_resto
 static int compare(struct ph_restore *r, const char *source, unsigned depth, struct ph_restore_party *out,
                    json_t **out_mappings)
 {
-    json_t *live = NULL;
-    int result = list_mappings(r, r->backup_peer, source, out_mappings);
-    result = result == PH_OK ? find_source(r, source, out) : result;
-    if (result == PH_OK && out->address != NULL) {
-        result = list_mappings(r, r->live, out->address, &live);
+    json_auto_t *live = NULL;
+    PH_TRY(list_mappings(r, r->backup_peer, source, out_mappings));
+    PH_TRY(find_source(r, source, out));
+    if (out->address != NULL) {
+        PH_TRY(list_mappings(r, r->live, out->address, &live));
     }
+    int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < json_array_size(*out_mappings); i++) {
         json_t *one = json_array_get(*out_mappings, i);
         const char *type = ph_json_text(one, "type");
@@ -175,7 +176,6 @@ static int compare(struct ph_restore *r, const char *source, unsigned depth, str
     if (result == PH_OK && has_other_purpose(live, *out_mappings)) {
         out->reason = ph_arena_printf(&r->arena, "%s has other targets now", out->address);
     }
-    json_decref(live);
     return result;
 }
 
@@ -183,7 +183,7 @@ static int compare(struct ph_restore *r, const char *source, unsigned depth, str
 static int follow_alias(struct ph_restore *r, const char *address, unsigned depth,
                         struct ph_restore_party *out)
 {
-    json_t *mappings = NULL;
+    json_auto_t *mappings = NULL;
     bool has_target = false;
     const int result = compare(r, address, depth, out, &mappings);
     for (size_t i = 0; i < json_array_size(mappings); i++) {
@@ -194,7 +194,6 @@ static int follow_alias(struct ph_restore *r, const char *address, unsigned dept
     if (result == PH_OK && out->reason == NULL && !has_target) {
         out->reason = ph_arena_printf(&r->arena, "%s has none of its targets", address);
     }
-    json_decref(mappings);
     return result;
 }
 
@@ -205,13 +204,13 @@ static int follow_subaddress(struct ph_restore *r, const char *address, const ch
 {
     const char *domain = domain_of(address);
     const char *base = ph_arena_printf(&r->arena, "%.*s@%s", (int)(tag - address), address, domain);
-    const int result = follow(r, base, depth + 1, out);
-    if (result == PH_OK && out->address != NULL) {
+    PH_TRY(follow(r, base, depth + 1, out));
+    if (out->address != NULL) {
         const char *now = domain_of(out->address);
         out->address = ph_arena_printf(&r->arena, "%.*s%.*s%s", (int)(now - 1 - out->address), out->address,
                                        (int)(domain - tag), tag, now);
     }
-    return result;
+    return PH_OK;
 }
 
 /* ADDRESS is local, and has no user or mapping in the backup. */
@@ -220,14 +219,13 @@ static int follow_unknown(struct ph_restore *r, const char *address, unsigned de
 {
     const char separator = r->backup->subaddress_separator;
     const char *tag = separator == '\0' ? NULL : strchr(address, separator);
-    json_t *live = NULL;
+    json_auto_t *live = NULL;
     bool is_user = false;
     int result = check_user(r, address, &is_user);
     result = result == PH_OK ? list_mappings(r, r->live, address, &live) : result;
     *out = (struct ph_restore_party){
         .reason = ph_arena_printf(&r->arena, "the backup does not show who had %s", address),
         .is_unused = !is_user && json_array_size(live) == 0};
-    json_decref(live);
     return result == PH_OK && out->is_unused && tag != NULL && tag > address && tag < domain_of(address)
                ? follow_subaddress(r, address, tag, depth, out)
                : result;
@@ -242,17 +240,13 @@ static int find_party(struct ph_restore *r, const char *address, unsigned depth,
     if (!is_local || address[0] == '@') {
         return PH_OK;
     }
-    int result = follow_account(r, address, false, out);
+    const int result = follow_account(r, address, false, out);
     if (result != PH_ENOTFOUND) {
         return result;
     }
-    json_t *mappings = NULL;
-    result = list_mappings(r, r->backup_peer, address, &mappings);
+    json_auto_t *mappings = NULL;
+    PH_TRY(list_mappings(r, r->backup_peer, address, &mappings));
     const bool is_alias = json_array_size(mappings) > 0;
-    json_decref(mappings);
-    if (result != PH_OK) {
-        return result;
-    }
     return is_alias ? follow_alias(r, address, depth, out) : follow_unknown(r, address, depth, out);
 }
 

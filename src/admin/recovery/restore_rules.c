@@ -3,6 +3,7 @@
 #include "admin/account/rule_types.h"
 #include "admin/recovery/restore-private.h"
 #include "base/json.h"
+#include "base/local.h"
 
 struct restoring {
     struct ph_restore *r;
@@ -57,9 +58,9 @@ static int follow_term(const struct restoring *s, enum ph_rule_part part, const 
     if (is_hop || (s->type->fields[part].forms & PH_FORM_FOREIGN) != 0 || strchr(name, '@') == NULL) {
         return PH_OK;
     }
-    int result = ph_restore_follow(s->r, name, &party);
-    if (result != PH_OK || (party.is_unused && part == PH_RULE_SUBJECT)) {
-        return result;
+    PH_TRY(ph_restore_follow(s->r, name, &party));
+    if (party.is_unused && part == PH_RULE_SUBJECT) {
+        return PH_OK;
     }
     *out_reason = party.reason;
     *out_name = party.reason == NULL ? party.address : NULL;
@@ -70,7 +71,7 @@ static int follow_term(const struct restoring *s, enum ph_rule_part part, const 
     } else if (party.reason == NULL && strcmp(party.address, name) != 0) {
         *term = party.address;
     }
-    return result;
+    return PH_OK;
 }
 
 static void import(const struct restoring *s, const char *what, const char *const *terms, bool if_first)
@@ -88,16 +89,12 @@ static int restore_rule(const struct restoring *s, bool closes_groups)
     const char *terms[PH_RULE_PARTS] = {0};
     const char *names[PH_RULE_PARTS] = {0};
     const char *reason = NULL;
-    int result = PH_OK;
     unsigned part = 0;
     for (size_t i = 0; i < PH_RULE_PARTS; i++) {
         terms[i] = ph_arena_strdup(s->job.arena, ph_rule_term(s->rule, (enum ph_rule_part)i));
     }
-    for (; result == PH_OK && reason == NULL && part < PH_RULE_PARTS; part++) {
-        result = follow_term(s, part, &terms[part], &names[part], &reason);
-    }
-    if (result != PH_OK) {
-        return result;
+    for (; reason == NULL && part < PH_RULE_PARTS; part++) {
+        PH_TRY(follow_term(s, part, &terms[part], &names[part], &reason));
     }
     /* It may have been revoked, and the entries that kept mailboxes from the deputy are not restored. */
     if (s->type->kind == PH_RULE_DEPUTY && reason == NULL) {
@@ -118,19 +115,17 @@ static int restore_rule(const struct restoring *s, bool closes_groups)
 static int restore_kind(struct ph_restore *r, const struct ph_rule_type *type, bool closes_groups)
 {
     struct restoring s = {r, {r->backup, &r->arena, r->err}, type, NULL};
-    int result = PH_OK;
-    for (s.rule = ph_rules_of(r->backup->accounts, type->kind, PH_BYTES(""), &r->arena);
-         result == PH_OK && s.rule != NULL; s.rule = s.rule->next) {
-        result = is_in_domain(&s) ? restore_rule(&s, closes_groups) : PH_OK;
+    for (s.rule = ph_rules_of(r->backup->accounts, type->kind, PH_BYTES(""), &r->arena); s.rule != NULL;
+         s.rule = s.rule->next) {
+        PH_TRY(is_in_domain(&s) ? restore_rule(&s, closes_groups) : PH_OK);
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_restore_rules(struct ph_restore *r)
 {
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
-        result = restore_kind(r, &ph_rule_types[i], false);
+    for (size_t i = 0; i < PH_RULE_TYPE_COUNT; i++) {
+        PH_TRY(restore_kind(r, &ph_rule_types[i], false));
     }
-    return result == PH_OK ? restore_kind(r, ph_rule_type_of(PH_RULE_POSTER), true) : result;
+    return restore_kind(r, ph_rule_type_of(PH_RULE_POSTER), true);
 }

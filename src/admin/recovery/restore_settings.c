@@ -2,6 +2,7 @@
 /* Restores the auto-reply of an account, and the special-use attributes and ACLs of its mailboxes. */
 #include "admin/recovery/restore-private.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/tree/uses.h"
 
@@ -19,13 +20,12 @@ int ph_restore_auto_reply(struct ph_restore *r, const char *backup_user)
 {
     static const char *const members[] = {"away", "from", "until", "subject", "html"};
     const char *user = live_name(r, backup_user);
-    json_t *items = NULL;
-    const int result =
-        ph_restore_list(r, r->backup_peer, "vacation show", json_pack("{s:s}", "user", backup_user), &items);
+    json_auto_t *items = NULL;
+    PH_TRY(
+        ph_restore_list(r, r->backup_peer, "vacation show", json_pack("{s:s}", "user", backup_user), &items));
     const json_t *shown = json_array_get(items, 0);
     const char *text = ph_json_text(shown, "text");
-    if (result == PH_OK && (text != NULL || ph_json_text(shown, "html") != NULL ||
-                            json_is_true(json_object_get(shown, "away")))) {
+    if (text != NULL || ph_json_text(shown, "html") != NULL || json_is_true(json_object_get(shown, "away"))) {
         json_t *arguments = json_pack("{s:s}", "user", user);
         for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
             json_t *value = json_object_get(shown, members[i]);
@@ -37,8 +37,7 @@ int ph_restore_auto_reply(struct ph_restore *r, const char *backup_user)
             r, "vacation set",
             &(struct ph_restore_change){user, "auto-reply", arguments, ph_bytes_str(text)});
     }
-    json_decref(items);
-    return result;
+    return PH_OK;
 }
 
 /* ---- Special-use attributes ---- */
@@ -73,10 +72,8 @@ int ph_restore_special_uses(struct ph_restore *r, const char *backup_user)
 {
     const struct ph_access access = {.user = ph_bytes_str(backup_user), .is_administrator = true};
     struct uses uses = {.r = r, .user = live_name(r, backup_user)};
-    const int result = ph_uses_read(r->backup->mailboxes, &access, &uses.stored, r->err);
-    return result == PH_OK
-               ? ph_mailbox_list(r->backup->mailboxes, &access, access.user, restore_uses_of, &uses, r->err)
-               : result;
+    PH_TRY(ph_uses_read(r->backup->mailboxes, &access, &uses.stored, r->err));
+    return ph_mailbox_list(r->backup->mailboxes, &access, access.user, restore_uses_of, &uses, r->err);
 }
 
 /* ---- ACLs ---- */
@@ -99,11 +96,10 @@ void ph_restore_survey_shares(struct ph_restore *r, const char *backup_user)
     const json_t *shares = shares_of(r, backup_user);
     for (size_t i = 0; i < json_array_size(shares); i++) {
         json_t *share = json_array_get(shares, i);
-        json_t *entries = NULL;
+        json_auto_t *entries = NULL;
         const bool is_missing =
             was_missing(r, backup_user) || list_rights(r, backup_user, share, &entries) == PH_ENOTFOUND;
         json_object_set_new(share, "was_missing", json_boolean(is_missing));
-        json_decref(entries);
     }
 }
 
@@ -179,7 +175,7 @@ static int restore_share(struct ph_restore *r, const char *backup_user, const js
 int ph_restore_shares(struct ph_restore *r, const char *backup_user)
 {
     const json_t *shares = shares_of(r, backup_user);
-    json_t *held = json_object();
+    json_auto_t *held = json_object();
     int result = PH_OK;
     for (unsigned round = 0; round < 2; round++) {
         for (size_t i = 0; result == PH_OK && i < json_array_size(shares); i++) {
@@ -188,6 +184,5 @@ int ph_restore_shares(struct ph_restore *r, const char *backup_user)
             result = is_negative == (round == 0) ? restore_share(r, backup_user, share, held) : PH_OK;
         }
     }
-    json_decref(held);
     return result;
 }

@@ -12,6 +12,7 @@
 #include "admin/account/domain_move.h"
 #include "admin/account/user_rename.h"
 #include "admin/recovery/recovery-private.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "store/account/user.h"
 #include "store/task_progress.h"
@@ -69,12 +70,10 @@ static int read_record(struct ph_db *db, struct ph_arena *arena, struct record *
 
 int ph_revocations_recorded_us(struct ph_db *db, uint64_t *out_us, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct record record;
-    ph_arena_init(&arena, 0);
     const int result = read_record(db, &arena, &record, err);
     *out_us = record.restored_us;
-    ph_arena_fini(&arena);
     return result;
 }
 
@@ -526,10 +525,10 @@ static int set_customer(const struct comparison *c, const struct ph_domain_move 
             const struct ph_bytes name = ph_bytes_from(ph_bytes_str(item->place[1]), 1);
             const char *old =
                 ph_arena_printf(c->arena, "@%s\t%s", ph_arena_strdup(c->arena, move->from), item->place[1]);
-            const int result = ph_customer_set(job->admin->accounts, move->to, name, job->err);
-            return result == PH_OK && has(c, c->latest, PH_DOMAIN_CUSTOMER, old)
+            PH_TRY(ph_customer_set(job->admin->accounts, move->to, name, job->err));
+            return has(c, c->latest, PH_DOMAIN_CUSTOMER, old)
                        ? ph_customer_set(job->admin->accounts, move->from, name, job->err)
-                       : result;
+                       : PH_OK;
         }
     }
     return PH_OK;
@@ -571,16 +570,16 @@ static int rename_domain(const struct comparison *c, const struct ph_access_job 
             return ph_domain_move_forget(accounts, rename.from, job->err);
         }
     }
-    int result = ph_domain_check(accounts, rename.to, job->err);
-    result = result == PH_ENOTFOUND ? ph_domain_add(accounts, rename.to, job->err) : result;
-    result = result == PH_OK ? set_customer(c, &move) : result;
-    result = result == PH_OK ? ph_domain_move_begin(&move) : result;
-    result = result == PH_OK ? ph_domain_move_prepare(&move) : result;
-    if (result != PH_OK || item->kind->id == PH_DOMAIN_MOVING_TO) {
-        return result;
+    const int result = ph_domain_check(accounts, rename.to, job->err);
+    PH_TRY(result == PH_ENOTFOUND ? ph_domain_add(accounts, rename.to, job->err) : result);
+    PH_TRY(set_customer(c, &move));
+    PH_TRY(ph_domain_move_begin(&move));
+    PH_TRY(ph_domain_move_prepare(&move));
+    if (item->kind->id == PH_DOMAIN_MOVING_TO) {
+        return PH_OK;
     }
-    result = move_users(&move);
-    return result == PH_OK ? ph_domain_move_finish(&move, &rename) : result;
+    PH_TRY(move_users(&move));
+    return ph_domain_move_finish(&move, &rename);
 }
 
 /* ---- Keeping ---- */
@@ -661,11 +660,10 @@ int ph_revocations_rename_domains(struct ph_revocations *r, const struct ph_admi
 int ph_revocations_keep(struct ph_revocations *r, const struct ph_admin *restored, json_t *found,
                         struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     size_t left = 1;
     int result = PH_OK;
     merge(r);
-    ph_arena_init(&arena, 0);
     for (unsigned round = 0; result == PH_OK && left > 0 && round <= ROUNDS_MAX; round++) {
         result =
             run_round(r, &(struct ph_access_job){restored, &arena, err}, round < ROUNDS_MAX, found, &left);
@@ -676,6 +674,5 @@ int ph_revocations_keep(struct ph_revocations *r, const struct ph_admin *restore
             json_object_del(json_object_iter_value(at), "error");
         }
     }
-    ph_arena_fini(&arena);
     return result;
 }

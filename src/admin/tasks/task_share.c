@@ -10,10 +10,9 @@
 struct ph_bytes ph_task_submitter(struct ph_accounts *accounts, struct ph_bytes arguments,
                                   struct ph_arena *arena)
 {
-    json_t *object = json_loadb((const char *)arguments.ptr, arguments.len, 0, NULL);
+    json_auto_t *object = json_loadb((const char *)arguments.ptr, arguments.len, 0, NULL);
     const char *text = json_string_value(json_object_get(object, PH_TASK_DOMAINS));
     struct ph_bytes domains = ph_arena_bytes(arena, ph_bytes_str(text == NULL ? "" : text));
-    json_decref(object);
     return domains.len == 0 ? domains : ph_customer_of(accounts, ph_bytes_next_word(&domains), arena);
 }
 

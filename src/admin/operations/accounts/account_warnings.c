@@ -4,6 +4,7 @@
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/references.h"
 #include "admin/operations/functions.h"
+#include "base/local.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/acl/group_rights.h"
@@ -22,7 +23,7 @@ void ph_op_warn(struct ph_operation *op, const char *warning)
 const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes user)
 {
     struct ph_reference *reference = NULL;
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     struct ph_error ignored = {0};
     (void)!ph_references_find_exact(op->admin->accounts, user, &op->arena, &reference, &ignored);
     for (; reference != NULL; reference = reference->next) {
@@ -44,9 +45,7 @@ const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes u
         ph_buf_printf(&text, "%sothers may send from this address: see `send-as list`",
                       text.len == 0 ? "" : "; ");
     }
-    const char *warning = text.len == 0 ? NULL : ph_arena_strdup(&op->arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return warning;
+    return text.len == 0 ? NULL : ph_arena_strdup(&op->arena, ph_buf_view(&text));
 }
 
 const char *ph_op_group_rights_warning(struct ph_operation *op, struct ph_bytes address)

@@ -9,12 +9,13 @@
 #include "admin/operations/permission.h"
 #include "auth/credential/second_factor.h"
 #include "auth/delegated.h"
+#include "base/local.h"
 
 /* Another server may have changed the user less than a poll ago. */
 static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
 {
-    const int result = ph_account_learn_changes(op->admin, op->err);
-    return result == PH_OK ? ph_op_settled_user(op, out_user) : result;
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    return ph_op_settled_user(op, out_user);
 }
 
 /* ---- Roles ---- */
@@ -43,13 +44,11 @@ int ph_op_admin_add(struct ph_operation *op)
         return ph_fail(op->err, PH_EINVALID, "a shared mailbox cannot be an administrator");
     }
     role.grant.domains = ph_customer_domains(accounts, role.grant.domains, &op->arena);
-    result = result == PH_OK ? ph_role_set(accounts, user, &role, op->err) : result;
-    if (result == PH_OK) {
-        json_object_update_new(op->result, item_of(op, user, &role));
-        ph_op_warn(op,
-                   ph_user_is_blocked(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
-    }
-    return result;
+    PH_TRY(result);
+    PH_TRY(ph_role_set(accounts, user, &role, op->err));
+    json_object_update_new(op->result, item_of(op, user, &role));
+    ph_op_warn(op, ph_user_is_blocked(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
+    return PH_OK;
 }
 
 int ph_op_admin_list(struct ph_operation *op)
@@ -66,12 +65,12 @@ int ph_op_admin_remove(struct ph_operation *op)
 {
     struct ph_role role;
     struct ph_bytes user = {0};
-    const int result = take_user(op, &user);
-    if (result == PH_OK && !ph_role_get(op->admin->accounts, user, &op->arena, &role)) {
+    PH_TRY(take_user(op, &user));
+    if (!ph_role_get(op->admin->accounts, user, &op->arena, &role)) {
         return ph_fail(op->err, PH_ENOTFOUND, "%.120s is not an administrator",
                        ph_arena_strdup(&op->arena, user));
     }
-    return result == PH_OK ? ph_role_set(op->admin->accounts, user, NULL, op->err) : result;
+    return ph_role_set(op->admin->accounts, user, NULL, op->err);
 }
 
 /* ---- Second factors ---- */
@@ -79,13 +78,11 @@ int ph_op_admin_remove(struct ph_operation *op)
 static int set_second_factor(struct ph_operation *op, enum ph_second_factor factor)
 {
     struct ph_bytes user = {0};
-    int result = take_user(op, &user);
-    if (result == PH_OK) {
-        result = ph_op_claim_settings(op, user, PH_ACCOUNT_SECOND_FACTOR,
-                                      json_string(ph_second_factor_name(factor)));
-    }
-    result = result == PH_OK ? ph_second_factor_set(op->admin->accounts, user, factor, op->err) : result;
-    return result == PH_OK ? ph_second_factor_end_sessions(op->admin->auth, user, op->err) : result;
+    PH_TRY(take_user(op, &user));
+    PH_TRY(
+        ph_op_claim_settings(op, user, PH_ACCOUNT_SECOND_FACTOR, json_string(ph_second_factor_name(factor))));
+    PH_TRY(ph_second_factor_set(op->admin->accounts, user, factor, op->err));
+    return ph_second_factor_end_sessions(op->admin->auth, user, op->err);
 }
 
 int ph_op_second_factor_reset(struct ph_operation *op)

@@ -7,6 +7,7 @@
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/missing_target.h"
 #include "auth/password/user_import.h"
+#include "base/local.h"
 
 struct alias {
     struct ph_operation *op;
@@ -78,16 +79,15 @@ static int add_target(struct alias *alias, struct ph_bytes target)
 static int add_targets(struct alias *alias, const json_t *targets)
 {
     bool has_itself = false;
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(targets); i++) {
+    for (size_t i = 0; i < json_array_size(targets); i++) {
         const struct ph_bytes target = ph_op_bytes_of(json_array_get(targets, i));
         if (ph_bytes_eq(target, alias->mapping.source)) {
             has_itself = true;
         } else {
-            result = add_target(alias, target);
+            PH_TRY(add_target(alias, target));
         }
     }
-    return result == PH_OK && has_itself ? add_target(alias, alias->mapping.source) : result;
+    return has_itself ? add_target(alias, alias->mapping.source) : PH_OK;
 }
 
 static int check_domain(struct ph_operation *op, struct ph_bytes source)
@@ -153,11 +153,10 @@ static int import_entry(struct ph_operation *op, const json_t *entry)
 
 int ph_op_alias_import(struct ph_operation *op)
 {
-    json_t *entries = NULL;
-    int result = ph_op_read_batch(op, &entries);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(entries); i++) {
-        result = import_entry(op, json_array_get(entries, i));
+    json_auto_t *entries = NULL;
+    PH_TRY(ph_op_read_batch(op, &entries));
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        PH_TRY(import_entry(op, json_array_get(entries, i)));
     }
-    json_decref(entries);
-    return result;
+    return PH_OK;
 }

@@ -8,6 +8,7 @@
 #include "account/mapping/james_mappings.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/missing_target.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "base/utf8.h"
 #include "db/statement_ids.h"
@@ -71,18 +72,16 @@ int ph_op_check_mappings(struct ph_operation *op)
 
 static int check_groups(struct ph_operation *op)
 {
-    int result = PH_OK;
-    for (const struct ph_membership *item = ph_granted_groups(op->admin->mailboxes, &op->arena);
-         item != NULL && result == PH_OK; item = item->next) {
+    for (const struct ph_membership *item = ph_granted_groups(op->admin->mailboxes, &op->arena); item != NULL;
+         item = item->next) {
         const char *warning = ph_op_group_rights_warning(op, item->group);
         if (warning != NULL) {
-            result =
-                report(op, "rights-without-group", item->group, PH_BYTES(""), warning,
-                       ph_arena_printf(&op->arena, "posthouse mailbox revoke USER NAME " PH_ACL_GROUP "%s",
-                                       ph_arena_strdup(&op->arena, item->group)));
+            PH_TRY(report(op, "rights-without-group", item->group, PH_BYTES(""), warning,
+                          ph_arena_printf(&op->arena, "posthouse mailbox revoke USER NAME " PH_ACL_GROUP "%s",
+                                          ph_arena_strdup(&op->arena, item->group))));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 struct spellings {
@@ -135,20 +134,17 @@ static int check_folder_spelling(const struct spellings *spellings, struct ph_by
     if (find_rival(spellings, key, ph_arena_strdup(arena, name)) == NULL) {
         return PH_OK;
     }
-    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(shown, SIZE_MAX);
     ph_mailbox_name_format(name, ph_mailboxes_separator(spellings->op->admin->mailboxes), &shown);
-    const int result =
-        report(spellings->op, "mailbox-name-collision", owner, ph_buf_view(&shown),
-               "two mailboxes have this name in different Unicode normalization forms; both can be used",
-               "rename one of them in a mail program");
-    ph_buf_fini(&shown);
-    return result;
+    return report(spellings->op, "mailbox-name-collision", owner, ph_buf_view(&shown),
+                  "two mailboxes have this name in different Unicode normalization forms; both can be used",
+                  "rename one of them in a mail program");
 }
 
 static int list_owners(const struct spellings *spellings, json_t *owners)
 {
     struct ph_operation *op = spellings->op;
-    struct ph_rows *rows = NULL;
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     int result = ph_db_query_values(op->admin->db, PH_STMT_MIGRATE_MAILBOXES, NULL, 0, &rows, op->err);
     while (result >= 0 && (result = ph_rows_next(rows, op->err)) == 1) {
         struct ph_bytes owner;
@@ -159,7 +155,6 @@ static int list_owners(const struct spellings *spellings, json_t *owners)
             json_object_setn_new_nocheck(owners, (const char *)owner.ptr, owner.len, json_true());
         }
     }
-    ph_rows_end(&rows);
     return result;
 }
 
@@ -187,12 +182,11 @@ static int check_owner(struct ph_operation *op, struct ph_bytes owner)
                                  ph_arena_strdup(&op->arena, renamed));
     } else if (ph_identity_is_vacant(states, owner)) {
         const bool is_repairing = ph_op_flag(op, "repair") && !job.is_dry_run;
-        result = is_repairing ? ph_account_prepare_name(&job) : PH_OK;
+        PH_TRY(is_repairing ? ph_account_prepare_name(&job) : PH_OK);
         repair = is_repairing ? NULL : "posthouse check --repair deletes them";
     }
-    return result == PH_OK ? report(op, "ownerless-mailboxes", owner, PH_BYTES(""),
-                                    "there are mailboxes, but no such user", repair)
-                           : result;
+    return report(op, "ownerless-mailboxes", owner, PH_BYTES(""), "there are mailboxes, but no such user",
+                  repair);
 }
 
 /* James keeps no row for its users from LDAP. */

@@ -11,6 +11,7 @@
 #include "admin/operations/policy/rules.h"
 #include "auth/credential/tokens.h"
 #include "auth/roles.h"
+#include "base/local.h"
 
 enum { NAME_BYTES_MAX = 255, SUMMARY_BYTES = 90, WARNINGS_MAX = 10 };
 
@@ -82,19 +83,19 @@ int ph_op_customer_join(struct ph_operation *op, struct ph_bytes domain, struct 
 {
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes members = ph_customer_members(accounts, name, &op->arena);
-    const int result = members.len == 0
-                           ? PH_OK
-                           : ph_domain_settings_copy(accounts, ph_bytes_next_word(&members), domain, op->err);
-    return result == PH_OK ? ph_customer_set(accounts, domain, name, op->err) : result;
+    if (members.len != 0) {
+        PH_TRY(ph_domain_settings_copy(accounts, ph_bytes_next_word(&members), domain, op->err));
+    }
+    return ph_customer_set(accounts, domain, name, op->err);
 }
 
 int ph_op_customer_leave(struct ph_operation *op, struct ph_bytes domain)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    int result = ph_token_forget_domain(op->admin->db, domain,
-                                        ph_customer_other_domain(accounts, domain, &op->arena), op->err);
-    result = result == PH_OK ? ph_roles_forget_domain(accounts, domain, op->err) : result;
-    return result == PH_OK ? ph_customer_set(accounts, domain, PH_BYTES(""), op->err) : result;
+    PH_TRY(ph_token_forget_domain(op->admin->db, domain,
+                                  ph_customer_other_domain(accounts, domain, &op->arena), op->err));
+    PH_TRY(ph_roles_forget_domain(accounts, domain, op->err));
+    return ph_customer_set(accounts, domain, PH_BYTES(""), op->err);
 }
 
 /* ---- What links a domain to the other domains of its customer ---- */
@@ -155,9 +156,9 @@ static int list_links(struct ph_operation *op, struct ph_bytes domain, json_t *o
     }
     const struct ph_mapping_search own = {.from_domain = domain};
     const struct ph_mapping_search inbound = {.to = ph_address_join(PH_BYTES(""), domain, &op->arena)};
-    const int result = ph_mapping_search(accounts, &own, note_mapping, &links, op->err);
+    PH_TRY(ph_mapping_search(accounts, &own, note_mapping, &links, op->err));
     links.is_inbound = true;
-    return result == PH_OK ? ph_mapping_search(accounts, &inbound, note_mapping, &links, op->err) : result;
+    return ph_mapping_search(accounts, &inbound, note_mapping, &links, op->err);
 }
 
 /* ---- domain set --customer ---- */
@@ -207,16 +208,15 @@ struct change {
 static int survey(const struct change *c)
 {
     struct ph_operation *op = c->op;
-    int result = c->sibling.len > 0 ? list_links(op, c->domain, c->links) : PH_OK;
-    if (result == PH_OK && (c->is_leaving || c->partner.len > 0)) {
-        result =
-            ph_op_list_administrators(op, c->domain, c->partner, c->is_leaving ? c->losing : c->widening);
+    PH_TRY(c->sibling.len > 0 ? list_links(op, c->domain, c->links) : PH_OK);
+    if (c->is_leaving || c->partner.len > 0) {
+        PH_TRY(ph_op_list_administrators(op, c->domain, c->partner, c->is_leaving ? c->losing : c->widening));
     }
-    if (result == PH_OK && c->partner.len > 0) {
-        result = ph_op_list_administrators(op, c->partner, c->domain, c->gaining);
+    if (c->partner.len > 0) {
+        PH_TRY(ph_op_list_administrators(op, c->partner, c->domain, c->gaining));
     }
-    if (result != PH_OK || ph_op_flag(op, "force") || ph_op_flag(op, "dry-run")) {
-        return result;
+    if (ph_op_flag(op, "force") || ph_op_flag(op, "dry-run")) {
+        return PH_OK;
     }
     if (json_array_size(c->links) > 0) {
         return ph_fail(op->err, PH_ECONFLICT,
@@ -296,18 +296,15 @@ int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain)
     c.partner = ph_bytes_next_word(&members);
     c.sibling = ph_customer_other_domain(accounts, domain, &op->arena);
     c.is_leaving = c.sibling.len > 0 || (present.len > 0 && c.partner.len > 0);
-    json_t *lists = json_pack("[[], [], [], []]");
+    json_auto_t *lists = json_pack("[[], [], [], []]");
     c.links = json_array_get(lists, 0);
     c.losing = json_array_get(lists, 1);
     c.gaining = json_array_get(lists, 2);
     c.widening = json_array_get(lists, 3);
-    result = survey(&c);
-    result = result == PH_OK && !ph_op_flag(op, "dry-run") ? apply(&c) : result;
-    if (result == PH_OK) {
-        report(&c);
-    }
-    json_decref(lists);
-    return result;
+    PH_TRY(survey(&c));
+    PH_TRY(!ph_op_flag(op, "dry-run") ? apply(&c) : PH_OK);
+    report(&c);
+    return PH_OK;
 }
 
 /* ---- Domain aliases that isolation cuts ---- */

@@ -13,6 +13,7 @@
 #include "admin/operations/policy/journal_address.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/password/user_import.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/expand/recipient.h"
 
@@ -23,11 +24,9 @@ static const char *text_of(struct ph_operation *op, struct ph_bytes text)
 
 static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
 {
-    int result = ph_op_user_name(op, "user", out_user);
-    result = result == PH_OK ? ph_op_check_same_user(op, *out_user) : result;
-    return result == PH_OK
-               ? ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), *out_user, op->err)
-               : result;
+    PH_TRY(ph_op_user_name(op, "user", out_user));
+    PH_TRY(ph_op_check_same_user(op, *out_user));
+    return ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), *out_user, op->err);
 }
 
 /* The command line prints NOTICE above the lists. */
@@ -121,8 +120,8 @@ static int check_journal(struct ph_operation *op, struct ph_bytes user)
 /* Refuses to end the mail of a user whom the site depends on. */
 static int check_duties(struct ph_operation *op, struct ph_bytes user)
 {
-    const int result = check_postmaster(op, user);
-    return result == PH_OK ? check_journal(op, user) : result;
+    PH_TRY(check_postmaster(op, user));
+    return check_journal(op, user);
 }
 
 /* The next lookup of the entry creates a new account, which is not suspended. */
@@ -165,38 +164,35 @@ static void warn_of_empty_groups(struct ph_operation *op)
 static int forget_empty(struct ph_operation *op, const char *list)
 {
     const json_t *addresses = ph_op_flag(op, "dry-run") ? NULL : json_object_get(op->result, list);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(addresses); i++) {
-        result = ph_op_forget_rules(op, ph_rules_forget_group,
-                                    ph_bytes_str(json_string_value(json_array_get(addresses, i))));
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        PH_TRY(ph_op_forget_rules(op, ph_rules_forget_group,
+                                  ph_bytes_str(json_string_value(json_array_get(addresses, i)))));
     }
-    return result;
+    return PH_OK;
 }
 
 static int remove_user(struct ph_operation *op, struct ph_bytes user)
 {
     const struct ph_account_job job = ph_op_account_job(op, user);
-    int result = job.is_dry_run ? PH_OK : ph_interrupted_settle_name(&job);
+    PH_TRY(job.is_dry_run ? PH_OK : ph_interrupted_settle_name(&job));
     /* An interrupted removal may have deleted the user's row already. */
-    if (result == PH_OK && !ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_REMOVING,
-                                                 user, NULL, NULL)) {
-        result = take_user(op, &user);
+    if (!ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_REMOVING, user, NULL,
+                              NULL)) {
+        PH_TRY(take_user(op, &user));
     }
-    result = result == PH_OK ? ph_holds_check_free_everywhere(op->admin->accounts, user, op->err) : result;
-    result = result == PH_OK ? ph_op_journal_check_caller(op, user) : result;
-    result = result == PH_OK ? check_duties(op, user) : result;
-    result = result == PH_OK ? ph_op_hold_mail(op, user, "scheduled") : result;
+    PH_TRY(ph_holds_check_free_everywhere(op->admin->accounts, user, op->err));
+    PH_TRY(ph_op_journal_check_caller(op, user));
+    PH_TRY(check_duties(op, user));
+    PH_TRY(ph_op_hold_mail(op, user, "scheduled"));
     const size_t members = json_object_size(op->result);
-    result = result == PH_OK ? ph_account_remove(&job, op->result) : result;
-    if (result == PH_OK && (job.is_dry_run || json_object_size(op->result) > members)) {
+    PH_TRY(ph_account_remove(&job, op->result));
+    if (job.is_dry_run || json_object_size(op->result) > members) {
         put_notice(op, "Removed with the user and their mail:");
     }
-    if (result == PH_OK) {
-        warn_of_entry(op, user);
-        warn_of_empty_groups(op);
-        result = forget_empty(op, "groups");
-    }
-    return result == PH_OK ? forget_empty(op, "aliases") : result;
+    warn_of_entry(op, user);
+    warn_of_empty_groups(op);
+    PH_TRY(forget_empty(op, "groups"));
+    return forget_empty(op, "aliases");
 }
 
 int ph_op_user_remove(struct ph_operation *op)
@@ -256,20 +252,19 @@ static int end_access(struct ph_operation *op, struct ph_bytes user, enum ph_acc
 static int check_forward(struct ph_operation *op, struct ph_mapping *forward)
 {
     struct ph_targets targets;
-    int result = ph_address_canonical(forward->target, &op->arena, &forward->target, op->err);
-    if (result == PH_OK && (ph_bytes_eq(forward->target, forward->source) ||
-                            is_only_recipient(op, text_of(op, forward->target), forward->source))) {
+    PH_TRY(ph_address_canonical(forward->target, &op->arena, &forward->target, op->err));
+    if (ph_bytes_eq(forward->target, forward->source) ||
+        is_only_recipient(op, text_of(op, forward->target), forward->source)) {
         return ph_fail(op->err, PH_EINVALID, "--forward: expected another address than the user's");
     }
-    result = result == PH_OK ? ph_mapping_check(op->admin->accounts, forward, op->err) : result;
-    if (result == PH_OK &&
-        (ph_op_missing_target_warning(op, forward, NULL) != NULL ||
-         ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, forward->target,
-                             &op->arena, &targets, op->err) == PH_ENOTFOUND)) {
+    PH_TRY(ph_mapping_check(op->admin->accounts, forward, op->err));
+    if (ph_op_missing_target_warning(op, forward, NULL) != NULL ||
+        ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, forward->target, &op->arena,
+                            &targets, op->err) == PH_ENOTFOUND) {
         return ph_fail(op->err, PH_EINVALID, "--forward: %.120s does not receive mail",
                        text_of(op, forward->target));
     }
-    return result;
+    return PH_OK;
 }
 
 /* The mailbox is closed last: until the forward is there, it takes the mail that would otherwise be refused. */

@@ -6,6 +6,7 @@
 #include "admin/health/dns_watch.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/functions.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/sending.h"
 #include "delivery/outcome.h"
@@ -27,11 +28,9 @@ static const char *record_name(struct ph_operation *op, const struct ph_dkim_key
 
 static struct ph_bytes record_value(struct ph_operation *op, const struct ph_dkim_entry *entry)
 {
-    struct ph_buf text = PH_BUF(PH_DKIM_RECORD_MAX);
+    PH_LOCAL_BUF(text, PH_DKIM_RECORD_MAX);
     ph_dkim_record(entry->algorithm, entry->public_key, &text);
-    const struct ph_bytes value = ph_arena_bytes(&op->arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return value;
+    return ph_arena_bytes(&op->arena, ph_buf_view(&text));
 }
 
 static json_t *describe_key(struct ph_operation *op, const struct ph_dkim_keys *keys,
@@ -39,16 +38,13 @@ static json_t *describe_key(struct ph_operation *op, const struct ph_dkim_keys *
 {
     const char *name = record_name(op, keys, entry);
     const struct ph_bytes value = record_value(op, entry);
-    struct ph_buf line = PH_BUF((size_t)2 * PH_DKIM_RECORD_MAX);
+    PH_LOCAL_BUF(line, (size_t)2 * PH_DKIM_RECORD_MAX);
     ph_buf_printf(&line, "%s. IN TXT ", name);
     ph_dns_quote_text(value, &line);
-    json_t *item =
-        json_pack("{s:o, s:s, s:s, s:s, s:o, s:s, s:o, s:o}", "domain", ph_op_string(keys->domain),
-                  "selector", entry->selector, "algorithm", ph_dkim_algorithm_name(entry->algorithm), "state",
-                  ph_dkim_state_name(entry->state), "created", ph_op_date(entry->created_ms), "name", name,
-                  "value", ph_op_string(value), "record", ph_op_string(ph_buf_view(&line)));
-    ph_buf_fini(&line);
-    return item;
+    return json_pack("{s:o, s:s, s:s, s:s, s:o, s:s, s:o, s:o}", "domain", ph_op_string(keys->domain),
+                     "selector", entry->selector, "algorithm", ph_dkim_algorithm_name(entry->algorithm),
+                     "state", ph_dkim_state_name(entry->state), "created", ph_op_date(entry->created_ms),
+                     "name", name, "value", ph_op_string(value), "record", ph_op_string(ph_buf_view(&line)));
 }
 
 /* ---- Arguments ---- */
@@ -56,14 +52,12 @@ static json_t *describe_key(struct ph_operation *op, const struct ph_dkim_keys *
 int ph_op_domain(struct ph_operation *op, struct ph_bytes *out_domain)
 {
     struct ph_bytes text = {0};
-    int result = ph_op_text(op, "domain", &text);
-    if (result == PH_OK && text.len > 1 && text.ptr[text.len - 1] == '.') {
+    PH_TRY(ph_op_text(op, "domain", &text));
+    if (text.len > 1 && text.ptr[text.len - 1] == '.') {
         text.len--; /* as in a zone file */
     }
-    if (result == PH_OK) {
-        result = ph_domain_canonical(text, &op->arena, out_domain, op->err);
-    }
-    return result == PH_OK ? ph_domain_check(op->admin->accounts, *out_domain, op->err) : result;
+    PH_TRY(ph_domain_canonical(text, &op->arena, out_domain, op->err));
+    return ph_domain_check(op->admin->accounts, *out_domain, op->err);
 }
 
 /* Calls EACH for the argument "domain", or for all domains without it. */
@@ -73,8 +67,8 @@ static int for_domains(struct ph_operation *op, int (*each)(struct ph_bytes doma
         return ph_op_each_domain(op, each);
     }
     struct ph_bytes domain = {0};
-    const int result = ph_op_domain(op, &domain);
-    return result == PH_OK ? each(domain, op) : result;
+    PH_TRY(ph_op_domain(op, &domain));
+    return each(domain, op);
 }
 
 static int find_entry(struct ph_operation *op, const struct ph_dkim_keys *keys,
@@ -126,37 +120,23 @@ static int add_key(struct ph_operation *op, struct ph_dkim_keys *keys, const str
 {
     struct ph_bytes selector = {0};
     struct ph_dkim_entry *entry = NULL;
-    int result = ph_op_text_or(op, "selector", PH_BYTES(""), &selector);
-    if (result == PH_OK) {
-        const int64_t now_ms = (int64_t)(ph_real_us(op->admin->clock) / 1000);
-        result = ph_dkim_keys_add(op->admin->db, keys, selector, key, now_ms, &entry, op->err);
-    }
-    if (result == PH_OK) {
-        json_object_update_new(op->result, describe_key(op, keys, entry));
-    }
-    return result;
+    PH_TRY(ph_op_text_or(op, "selector", PH_BYTES(""), &selector));
+    const int64_t now_ms = (int64_t)(ph_real_us(op->admin->clock) / 1000);
+    PH_TRY(ph_dkim_keys_add(op->admin->db, keys, selector, key, now_ms, &entry, op->err));
+    json_object_update_new(op->result, describe_key(op, keys, entry));
+    return PH_OK;
 }
 
 int ph_op_dkim_generate(struct ph_operation *op)
 {
     struct ph_bytes text = {0};
-    struct ph_dkim_key *key = NULL;
+    PH_LOCAL(ph_dkim_key_free) struct ph_dkim_key *key = NULL;
     enum ph_dkim_algorithm algorithm = PH_DKIM_RSA;
-    int result = ph_op_domain(op, &text); /* fails before the slow part */
-    if (result == PH_OK) {
-        result = ph_op_text_or(op, "algorithm", PH_BYTES("rsa"), &text);
-    }
-    if (result == PH_OK) {
-        result = ph_dkim_algorithm_parse(text, &algorithm, op->err);
-    }
-    if (result == PH_OK) {
-        result = ph_dkim_key_generate(algorithm, &key, op->err);
-    }
-    if (result == PH_OK) {
-        result = change_keys(op, add_key, key);
-    }
-    ph_dkim_key_free(&key);
-    return result;
+    PH_TRY(ph_op_domain(op, &text)); /* fails before the slow part */
+    PH_TRY(ph_op_text_or(op, "algorithm", PH_BYTES("rsa"), &text));
+    PH_TRY(ph_dkim_algorithm_parse(text, &algorithm, op->err));
+    PH_TRY(ph_dkim_key_generate(algorithm, &key, op->err));
+    return change_keys(op, add_key, key);
 }
 
 /*
@@ -286,22 +266,17 @@ static int activate_key(struct ph_operation *op, struct ph_dkim_keys *keys, cons
 {
     (void)key;
     struct ph_dkim_entry *entry = NULL;
-    int result = json_object_get(op->request->arguments, "selector") == NULL
-                     ? find_only_pending(op, keys, &entry)
-                     : find_entry(op, keys, &entry);
-    if (result != PH_OK || entry == NULL) {
-        return result;
+    PH_TRY(json_object_get(op->request->arguments, "selector") == NULL ? find_only_pending(op, keys, &entry)
+                                                                       : find_entry(op, keys, &entry));
+    if (entry == NULL) {
+        return PH_OK;
     }
     if (entry->state != PH_DKIM_ACTIVE && !json_is_true(json_object_get(op->request->arguments, "force"))) {
-        result = check_published(op, record_name(op, keys, entry), record_value(op, entry));
+        PH_TRY(check_published(op, record_name(op, keys, entry), record_value(op, entry)));
     }
-    if (result == PH_OK) {
-        result = ph_dkim_keys_activate(op->admin->db, keys, entry, op->err);
-    }
-    if (result == PH_OK) {
-        json_object_update_new(op->result, describe_key(op, keys, entry));
-    }
-    return result;
+    PH_TRY(ph_dkim_keys_activate(op->admin->db, keys, entry, op->err));
+    json_object_update_new(op->result, describe_key(op, keys, entry));
+    return PH_OK;
 }
 
 int ph_op_dkim_activate(struct ph_operation *op)
@@ -313,8 +288,8 @@ static int remove_key(struct ph_operation *op, struct ph_dkim_keys *keys, const 
 {
     (void)key;
     struct ph_dkim_entry *entry = NULL;
-    const int result = find_entry(op, keys, &entry);
-    return result == PH_OK ? ph_dkim_keys_remove(op->admin->db, keys, entry, op->err) : result;
+    PH_TRY(find_entry(op, keys, &entry));
+    return ph_dkim_keys_remove(op->admin->db, keys, entry, op->err);
 }
 
 int ph_op_dkim_remove(struct ph_operation *op)
@@ -401,18 +376,11 @@ static int describe_domain(struct ph_bytes domain, void *ctx)
 {
     struct ph_operation *op = ctx;
     const char *ascii = NULL;
-    json_t *keys = json_array();
-    int result = ph_dkim_ascii_domain(domain, &op->arena, &ascii, op->err);
-    if (result == PH_OK) {
-        result = collect_keys(op, domain, keys);
-    }
-    if (result == PH_OK) {
-        result =
-            ph_op_item(op, json_pack("{s:o, s:s, s:O, s:o}", "domain", ph_op_string(domain), "ascii", ascii,
-                                     "keys", keys, "postmaster_error", check_postmaster(op, domain)));
-    }
-    json_decref(keys);
-    return result;
+    json_auto_t *keys = json_array();
+    PH_TRY(ph_dkim_ascii_domain(domain, &op->arena, &ascii, op->err));
+    PH_TRY(collect_keys(op, domain, keys));
+    return ph_op_item(op, json_pack("{s:o, s:s, s:O, s:o}", "domain", ph_op_string(domain), "ascii", ascii,
+                                    "keys", keys, "postmaster_error", check_postmaster(op, domain)));
 }
 
 int ph_op_domain_describe(struct ph_operation *op)

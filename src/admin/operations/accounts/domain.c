@@ -9,6 +9,7 @@
 #include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
+#include "base/local.h"
 #include "mailbox/counts/counts.h"
 
 static const struct {
@@ -118,13 +119,11 @@ static void describe(struct ph_operation *op, struct ph_bytes domain, const json
 int ph_op_domain_show(struct ph_operation *op)
 {
     struct ph_bytes domain = {0};
-    int result = ph_op_domain(op, &domain);
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
-    json_t *domains = json_object();
+    PH_TRY(ph_op_domain(op, &domain));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    json_auto_t *domains = json_object();
     want_users(op, domain, domains);
+    int result = PH_OK;
     for (void *at = json_object_iter(domains); result == PH_OK && at != NULL;
          at = json_object_iter_next(domains, at)) {
         result = ph_user_list(op->admin->accounts, ph_bytes_str(json_object_iter_key(at)), ph_op_group_user,
@@ -132,7 +131,6 @@ int ph_op_domain_show(struct ph_operation *op)
     }
     result = result == PH_OK ? sum_usage(op, domains) : result;
     describe(op, domain, domains, op->result);
-    json_decref(domains);
     return result;
 }
 
@@ -253,10 +251,9 @@ int ph_op_domain_set(struct ph_operation *op)
 static int set_suspended(struct ph_operation *op, bool is_suspended)
 {
     struct ph_bytes domain = {0};
-    int result = ph_op_domain(op, &domain);
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    return result == PH_OK ? ph_domain_set_suspended(op->admin->accounts, domain, is_suspended, op->err)
-                           : result;
+    PH_TRY(ph_op_domain(op, &domain));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    return ph_domain_set_suspended(op->admin->accounts, domain, is_suspended, op->err);
 }
 
 int ph_op_domain_suspend(struct ph_operation *op)

@@ -8,6 +8,7 @@
 #include "account/address.h"
 #include "account/domain_settings.h"
 #include "account/listing.h"
+#include "base/local.h"
 #include "store/account/account_index.h"
 
 enum { WARNING_NAMES_MAX = 10 };
@@ -76,8 +77,7 @@ static int keep_once(const struct ph_mapping *mapping, void *ctx)
 static int follow_aliases(struct reading *r, const struct entry *first)
 {
     struct ph_operation *op = r->references->op;
-    int result = PH_OK;
-    for (const struct entry *at = first; result == PH_OK && at != NULL; at = at->next) {
+    for (const struct entry *at = first; at != NULL; at = at->next) {
         if (at->type != PH_MAPPING_ALIAS || at->source[0] == '@' || is_inside(r->references, at->source) ||
             json_object_get(r->followed, at->source) != NULL) {
             continue;
@@ -85,11 +85,10 @@ static int follow_aliases(struct reading *r, const struct entry *first)
         const struct ph_mapping_search search = {.to = ph_bytes_str(at->source)};
         json_object_set_new_nocheck(r->followed, at->source, json_true());
         ph_mapping_uncache(op->admin->accounts, search.to);
-        result = ph_mapping_list(op->admin->accounts, search.to, keep_once, r, op->err);
-        result =
-            result == PH_OK ? ph_mapping_search(op->admin->accounts, &search, keep_once, r, op->err) : result;
+        PH_TRY(ph_mapping_list(op->admin->accounts, search.to, keep_once, r, op->err));
+        PH_TRY(ph_mapping_search(op->admin->accounts, &search, keep_once, r, op->err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int read_from_index(struct ph_domain_references *references,
@@ -117,10 +116,7 @@ int ph_domain_references_read(struct ph_operation *op, struct ph_bytes domain,
     *references = (struct ph_domain_references){op, domain, .last = &references->first};
     *out_references = references;
     bool has_index = false;
-    const int result = ph_store_index_is_complete(op->admin->db, &has_index, op->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_store_index_is_complete(op->admin->db, &has_index, op->err));
     return has_index ? read_from_index(references, earlier)
                      : ph_mapping_list(op->admin->accounts, PH_BYTES(""), keep, references, op->err);
 }
@@ -248,7 +244,7 @@ void ph_domain_references_predict(struct ph_domain_references *references, const
 void ph_domain_references_compare(struct ph_domain_references *before,
                                   const struct ph_domain_references *after)
 {
-    json_t *left = json_object();
+    json_auto_t *left = json_object();
     for (const struct entry *at = after->first; at != NULL; at = at->next) {
         json_object_set_new_nocheck(left, key_of(before->op, at), json_true());
     }
@@ -256,5 +252,4 @@ void ph_domain_references_compare(struct ph_domain_references *before,
         at->is_removed = json_object_get(left, key_of(before->op, at)) == NULL;
     }
     report(before, "that were removed with its users");
-    json_decref(left);
 }

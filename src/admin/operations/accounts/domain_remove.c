@@ -15,6 +15,7 @@
 #include "admin/operations/policy/rules.h"
 #include "admin/operations/run.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "delivery/expand/recipient.h"
 #include "mailbox/counts/counts.h"
 #include "store/account/domain.h"
@@ -91,12 +92,12 @@ static int check_users(const struct removal *r)
 {
     struct ph_operation *op = r->op;
     struct ph_accounts *accounts = op->admin->accounts;
-    int result = ph_holds_check_free_everywhere(accounts, r->domain, op->err);
-    for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
-        result = ph_account_check_not_moving(ph_accounts_states(accounts), r->users.items[i], op->err);
-        result = result == PH_OK ? ph_holds_check_free(accounts, r->users.items[i], op->err) : result;
+    PH_TRY(ph_holds_check_free_everywhere(accounts, r->domain, op->err));
+    for (size_t i = 0; i < r->users.count; i++) {
+        PH_TRY(ph_account_check_not_moving(ph_accounts_states(accounts), r->users.items[i], op->err));
+        PH_TRY(ph_holds_check_free(accounts, r->users.items[i], op->err));
     }
-    return result == PH_OK && !ph_op_flag(op, "force") ? check_duties(r) : result;
+    return !ph_op_flag(op, "force") ? check_duties(r) : PH_OK;
 }
 
 static int refuse_users(const struct removal *r)
@@ -110,16 +111,16 @@ static int check(struct removal *r)
 {
     struct ph_operation *op = r->op;
     struct ph_accounts *accounts = op->admin->accounts;
-    int result = ph_op_text(op, "domain", &r->domain);
-    result = result == PH_OK ? ph_domain_canonical(r->domain, &op->arena, &r->domain, op->err) : result;
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    result = result == PH_OK ? ph_holds_check_free(accounts, r->domain, op->err) : result;
-    result = result == PH_OK ? ph_store_domain_check(op->admin->db, r->domain, op->err) : result;
-    result = result == PH_OK ? ph_user_list(accounts, r->domain, add_user, r, op->err) : result;
-    if (result == PH_OK && ph_op_flag(op, "with-users")) {
+    PH_TRY(ph_op_text(op, "domain", &r->domain));
+    PH_TRY(ph_domain_canonical(r->domain, &op->arena, &r->domain, op->err));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_holds_check_free(accounts, r->domain, op->err));
+    PH_TRY(ph_store_domain_check(op->admin->db, r->domain, op->err));
+    PH_TRY(ph_user_list(accounts, r->domain, add_user, r, op->err));
+    if (ph_op_flag(op, "with-users")) {
         return check_users(r);
     }
-    return result == PH_OK && r->users.count > 0 ? refuse_users(r) : result;
+    return r->users.count > 0 ? refuse_users(r) : PH_OK;
 }
 
 /* ---- The dry run ---- */
@@ -155,33 +156,31 @@ static int preview(struct removal *r)
 static int remove_user(struct removal *r, struct ph_bytes user)
 {
     struct ph_operation *op = r->op;
-    json_t *answer = NULL;
-    json_t *arguments = json_pack("{s:o, s:b}", "user", ph_op_string(user), "force", true);
+    json_auto_t *answer = NULL;
+    json_auto_t *arguments = json_pack("{s:o, s:b}", "user", ph_op_string(user), "force", true);
     struct ph_admin_request request = *op->request;
     request.operation = "user remove";
     request.arguments = arguments;
     const int result = ph_admin_run(op->admin, &request, op->sink, &answer, op->err);
     r->held_messages += json_integer_value(json_object_get(answer, "held_messages"));
-    json_decref(answer);
-    json_decref(arguments);
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
 static int remove_users(struct removal *r)
 {
     struct ph_operation *op = r->op;
-    int result = ph_domain_set_suspended(op->admin->accounts, r->domain, true, op->err);
-    for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
-        result = remove_user(r, r->users.items[i]);
-        if (result == PH_OK && ph_op_is_time_to_tell(op)) {
+    PH_TRY(ph_domain_set_suspended(op->admin->accounts, r->domain, true, op->err));
+    for (size_t i = 0; i < r->users.count; i++) {
+        PH_TRY(remove_user(r, r->users.items[i]));
+        if (ph_op_is_time_to_tell(op)) {
             const struct ph_op_progress progress = {.done = i + 1,
                                                     .of = r->users.count,
                                                     .figures =
                                                         json_pack("{s:I}", "users", (json_int_t)i + 1)};
-            result = ph_op_went_on(op, &progress);
+            PH_TRY(ph_op_went_on(op, &progress));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int remove_rights_and_rules(const struct removal *r)
@@ -195,11 +194,11 @@ static int remove_rights_and_rules(const struct removal *r)
 static int remove_settings(const struct removal *r)
 {
     struct ph_operation *op = r->op;
-    int result = remove_rights_and_rules(r);
-    result = result == PH_OK ? ph_op_quota_remove(op, PH_QUOTA_DOMAIN, r->domain) : result;
-    return result == PH_OK && ph_domain_is_suspended(op->admin->accounts, r->domain)
+    PH_TRY(remove_rights_and_rules(r));
+    PH_TRY(ph_op_quota_remove(op, PH_QUOTA_DOMAIN, r->domain));
+    return ph_domain_is_suspended(op->admin->accounts, r->domain)
                ? ph_domain_set_suspended(op->admin->accounts, r->domain, false, op->err)
-               : result;
+               : PH_OK;
 }
 
 /* The settings go after the row, which fails if a user was added in the meantime. The customer goes before it, so that no

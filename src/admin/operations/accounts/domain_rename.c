@@ -20,6 +20,7 @@
 #include "admin/operations/run.h"
 #include "auth/password/user_password.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "mailauth/keys.h"
 #include "store/account/domain.h"
 
@@ -112,31 +113,28 @@ static int check_owner(const struct renaming *r)
     if (ph_domains_have_same_customer(r->accounts, r->move.from, r->move.to)) {
         return PH_OK;
     }
-    json_t *administrators = json_array();
-    int result = ph_op_list_administrators(op, r->move.to, r->move.from, administrators);
-    if (result == PH_OK && (json_array_size(administrators) > 0 ||
-                            ph_customer_name(r->accounts, r->move.to, &op->arena).len > 0)) {
-        result = ph_fail(op->err, PH_ECONFLICT,
-                         "%.100s has another customer or other administrators: first give both domains "
-                         "to one customer with `domain set --customer`",
-                         text_of(r, r->move.to));
+    json_auto_t *administrators = json_array();
+    PH_TRY(ph_op_list_administrators(op, r->move.to, r->move.from, administrators));
+    if (json_array_size(administrators) > 0 ||
+        ph_customer_name(r->accounts, r->move.to, &op->arena).len > 0) {
+        return ph_fail(op->err, PH_ECONFLICT,
+                       "%.100s has another customer or other administrators: first give both domains "
+                       "to one customer with `domain set --customer`",
+                       text_of(r, r->move.to));
     }
-    json_decref(administrators);
-    return result;
+    return PH_OK;
 }
 
 static int check_target(struct renaming *r)
 {
     struct ph_operation *op = r->op;
     bool has_users = false;
-    int result = ph_domain_check_not_moving(r->accounts, r->move.from, op->err);
-    result = result == PH_OK ? ph_domain_check_not_moving(r->accounts, r->move.to, op->err) : result;
-    result = result == PH_OK ? ph_user_list(r->accounts, r->move.to, note_user, &has_users, op->err) : result;
-    result = result == PH_OK
-                 ? ph_domain_check_mappings(r->accounts, r->move.from, r->move.to, &r->mappings, op->err)
-                 : result;
-    if (result != PH_OK || !has_users) {
-        return result;
+    PH_TRY(ph_domain_check_not_moving(r->accounts, r->move.from, op->err));
+    PH_TRY(ph_domain_check_not_moving(r->accounts, r->move.to, op->err));
+    PH_TRY(ph_user_list(r->accounts, r->move.to, note_user, &has_users, op->err));
+    PH_TRY(ph_domain_check_mappings(r->accounts, r->move.from, r->move.to, &r->mappings, op->err));
+    if (!has_users) {
+        return PH_OK;
     }
     r->is_done = r->users.count == 0 && r->mappings == 0 &&
                  ph_domains_have_same_customer(r->accounts, r->move.from, r->move.to);
@@ -150,27 +148,24 @@ static int read_names(struct renaming *r)
 {
     struct ph_operation *op = r->op;
     struct ph_bytes text = {0};
-    int result = ph_account_learn_changes(op->admin, op->err);
-    result = result == PH_OK ? ph_op_domain(op, &r->move.from) : result;
-    result = result == PH_OK ? ph_op_text(op, "new", &text) : result;
-    result = result == PH_OK ? ph_domain_canonical(text, &op->arena, &r->move.to, op->err) : result;
-    if (result == PH_OK && ph_bytes_eq(r->move.from, r->move.to)) {
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_op_domain(op, &r->move.from));
+    PH_TRY(ph_op_text(op, "new", &text));
+    PH_TRY(ph_domain_canonical(text, &op->arena, &r->move.to, op->err));
+    if (ph_bytes_eq(r->move.from, r->move.to)) {
         return ph_fail(op->err, PH_EINVALID, "the old and the new name are the same");
     }
-    return result == PH_OK && ph_accounts_is_shared_with_james(r->accounts)
+    return ph_accounts_is_shared_with_james(r->accounts)
                ? ph_fail(op->err, PH_EINVALID, "cannot rename a domain in a keyspace shared with James")
-               : result;
+               : PH_OK;
 }
 
 static int check(struct renaming *r)
 {
     struct ph_operation *op = r->op;
-    int result = read_names(r);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(read_names(r));
     r->is_resumed = ph_bytes_eq(ph_domain_moving_to(r->accounts, r->move.from, &op->arena), r->move.to);
-    result = ph_store_domain_check(op->admin->db, r->move.to, op->err);
+    int result = ph_store_domain_check(op->admin->db, r->move.to, op->err);
     r->has_target = result == PH_OK;
     result = result == PH_OK || result == PH_ENOTFOUND ? list_users(r) : result;
     result = result == PH_OK && r->has_target ? check_owner(r) : result;
@@ -215,31 +210,29 @@ static struct ph_bytes choose_customer(const struct renaming *r)
 static int rename_users(struct renaming *r)
 {
     struct ph_operation *op = r->op;
-    int result = list_users(r);
-    for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
+    PH_TRY(list_users(r));
+    for (size_t i = 0; i < r->users.count; i++) {
         const struct ph_bytes user = r->users.items[i];
-        result = run(
+        PH_TRY(run(
             r, "user rename",
-            json_pack("{s:o, s:o}", "user", ph_op_string(user), "address", ph_op_string(new_name(r, user))));
-        if (result == PH_OK && ph_op_is_time_to_tell(op)) {
+            json_pack("{s:o, s:o}", "user", ph_op_string(user), "address", ph_op_string(new_name(r, user)))));
+        if (ph_op_is_time_to_tell(op)) {
             const struct ph_op_progress progress = {.done = i + 1,
                                                     .of = r->users.count,
                                                     .figures =
                                                         json_pack("{s:I}", "users", (json_int_t)i + 1)};
-            result = ph_op_went_on(op, &progress);
+            PH_TRY(ph_op_went_on(op, &progress));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int rename_domain(struct renaming *r, struct ph_bytes customer)
 {
     struct ph_operation *op = r->op;
-    int result = ph_customer_set(r->accounts, r->move.from, customer, op->err);
-    result = result == PH_OK ? ph_domain_move_begin(&r->move) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_customer_set(r->accounts, r->move.from, customer, op->err));
+    PH_TRY(ph_domain_move_begin(&r->move));
+    int result = PH_OK;
     if (!r->has_target ||
         op->admin->compatibility_level >= 2) { /* from that level on, it also adds a missing DKIM key */
         result = run(r, "domain add", json_pack("{s:o}", "domain", ph_op_string(r->move.to)));
@@ -313,13 +306,11 @@ static int report_and_rename(struct renaming *r)
             &op->arena,
             "%s %s to %s, with its addresses, rules and users: %zu.\nThe old addresses are aliases, and both domains belong to the customer %s.",
             is_dry ? "This moves" : "Moved", from, to, r->users.count, text_of(r, customer)));
-    int result = ph_op_report_rename(op, ph_address_join(PH_BYTES(""), r->move.from, &op->arena),
-                                     ph_address_join(PH_BYTES(""), r->move.to, &op->arena));
-    result = result == PH_OK && !is_dry ? rename_domain(r, customer) : result;
-    if (result == PH_OK) {
-        advise(r);
-    }
-    return result;
+    PH_TRY(ph_op_report_rename(op, ph_address_join(PH_BYTES(""), r->move.from, &op->arena),
+                               ph_address_join(PH_BYTES(""), r->move.to, &op->arena)));
+    PH_TRY(!is_dry ? rename_domain(r, customer) : PH_OK);
+    advise(r);
+    return PH_OK;
 }
 
 int ph_op_domain_rename(struct ph_operation *op)

@@ -14,6 +14,7 @@
 #include "auth/password/user_password.h"
 #include "auth/roles.h"
 #include "base/duration.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "http/uri.h"
 
@@ -39,10 +40,7 @@ struct ph_bytes ph_invitation_via(struct ph_accounts *accounts, struct ph_bytes 
 static int read_terms(struct ph_operation *op, struct terms *out_terms)
 {
     struct ph_bytes text = {0};
-    const int result = ph_op_text_or(op, "for", PH_BYTES("7d"), &text);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_text_or(op, "for", PH_BYTES("7d"), &text));
     const char *given = ph_arena_strdup(&op->arena, text);
     if (!ph_duration_parse(given, "", &out_terms->seconds) || out_terms->seconds == 0 ||
         out_terms->seconds > (uint64_t)DAYS_MAX * DAY_SECONDS) {
@@ -76,37 +74,30 @@ static int invite(struct ph_operation *op, const struct terms *terms)
 {
     const struct ph_admin *admin = op->admin;
     struct ph_web_session session = {.page = PH_WEB_INVITATION};
-    int result = ph_op_settled_user(op, &session.user);
-    result = result == PH_OK ? check_may_sign_in(op, session.user) : result;
-    result =
-        result == PH_OK ? ph_password_stamp_get(admin->db, session.user, &session.stamp, op->err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_settled_user(op, &session.user));
+    PH_TRY(check_may_sign_in(op, session.user));
+    PH_TRY(ph_password_stamp_get(admin->db, session.user, &session.stamp, op->err));
     const uint64_t until_ms = (ph_real_us(admin->clock) / 1000) + (terms->seconds * 1000);
     session.via = ph_invitation_via(admin->accounts, session.user, &op->arena);
-    result = ph_web_session_begin(admin->db, admin->clock, &session, (unsigned)terms->seconds, &op->arena,
-                                  op->err);
-    if (result == PH_OK) {
-        /* A browser sends the fragment to no server, so the token is in no proxy's log. */
-        struct ph_buf link = PH_BUF(SIZE_MAX);
-        ph_buf_printf(&link, "%s#/invitation/", terms->page);
-        ph_uri_encode(session.token, &link);
-        json_t *text = ph_op_string(ph_buf_view(&link));
-        json_object_update_new(op->result,
-                               json_pack("{s:o, s:O, s:o, s:o}", "user", ph_op_string(session.user), "link",
-                                         text, "until", ph_op_date((int64_t)until_ms), "notice", text));
-        ph_buf_wipe(&link);
-    }
-    return result;
+    PH_TRY(ph_web_session_begin(admin->db, admin->clock, &session, (unsigned)terms->seconds, &op->arena,
+                                op->err));
+    /* A browser sends the fragment to no server, so the token is in no proxy's log. */
+    PH_LOCAL(ph_buf_wipe) struct ph_buf link = PH_BUF(SIZE_MAX);
+    ph_buf_printf(&link, "%s#/invitation/", terms->page);
+    ph_uri_encode(session.token, &link);
+    json_t *text = ph_op_string(ph_buf_view(&link));
+    json_object_update_new(op->result,
+                           json_pack("{s:o, s:O, s:o, s:o}", "user", ph_op_string(session.user), "link", text,
+                                     "until", ph_op_date((int64_t)until_ms), "notice", text));
+    return PH_OK;
 }
 
 int ph_op_user_invite(struct ph_operation *op)
 {
     struct terms terms = {0};
-    int result = read_terms(op, &terms);
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    return result == PH_OK ? invite(op, &terms) : result;
+    PH_TRY(read_terms(op, &terms));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    return invite(op, &terms);
 }
 
 int ph_op_add_invited(struct ph_operation *op, int (*add)(struct ph_operation *op, struct ph_bytes password))

@@ -2,6 +2,7 @@
 /* The commands and metrics of the directory. */
 #include "account/directory/directory.h"
 #include "admin/operations/metrics-private.h"
+#include "base/local.h"
 #include "base/metric_ids.h"
 #include "store/account/user.h"
 
@@ -51,47 +52,40 @@ static int put_report(struct ph_operation *op, const struct ph_directory_report 
     };
     struct ph_bytes rows = report->targets;
     struct ph_bytes target;
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < sizeof fields / sizeof fields[0]; i++) {
-        result = put_field(op, fields[i].name, fields[i].value);
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        PH_TRY(put_field(op, fields[i].name, fields[i].value));
     }
-    while (result == PH_OK && ph_directory_next_target(&rows, &target)) {
-        result = put_field(op, "target", target);
+    while (ph_directory_next_target(&rows, &target)) {
+        PH_TRY(put_field(op, "target", target));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_ldap_lookup(struct ph_operation *op)
 {
     struct ph_directory_report report = {0};
     struct ph_bytes name = {0};
-    int result = check_configured(op);
-    if (result == PH_OK) {
-        result = ph_op_text(op, "name", &name);
-    }
-    if (result == PH_OK) {
-        result = ph_directory_describe(op->admin->accounts, name, &op->arena, &report, op->err);
-    }
-    if (result == PH_OK && report.user.id.len == 0 && report.targets.len == 0) {
+    PH_TRY(check_configured(op));
+    PH_TRY(ph_op_text(op, "name", &name));
+    PH_TRY(ph_directory_describe(op->admin->accounts, name, &op->arena, &report, op->err));
+    if (report.user.id.len == 0 && report.targets.len == 0) {
         return ph_fail(op->err, PH_ENOTFOUND,
                        "the directory has no user, alias or group with members named %.120s",
                        ph_arena_strdup(&op->arena, name));
     }
-    return result == PH_OK ? put_report(op, &report) : result;
+    return put_report(op, &report);
 }
 
 int ph_op_ldap_link(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
-    int result = check_configured(op);
+    PH_TRY(check_configured(op));
     /* ph_op_user would retire an account whose address has a new entry, which is the account to link. */
-    result = result == PH_OK ? ph_op_user_name(op, "user", &user) : result;
-    if (result == PH_OK && ph_store_user_check(op->admin->db, user, NULL) != PH_OK) {
-        result = ph_op_user(op, &user);
+    PH_TRY(ph_op_user_name(op, "user", &user));
+    if (ph_store_user_check(op->admin->db, user, NULL) != PH_OK) {
+        PH_TRY(ph_op_user(op, &user));
     }
-    if (result == PH_OK) {
-        result = ph_directory_link(op->admin->accounts, user, op->err);
-        ph_auth_forget(op->admin->auth, user);
-    }
+    const int result = ph_directory_link(op->admin->accounts, user, op->err);
+    ph_auth_forget(op->admin->auth, user);
     return result;
 }

@@ -2,8 +2,6 @@
 /* A result's member "notice" is a sentence that the command line prints. */
 #include "admin/operations/accounts/lifecycle.h"
 
-#include <stdlib.h>
-
 #include "account/address.h"
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
@@ -23,6 +21,7 @@
 #include "auth/credential/valid_after.h"
 #include "auth/delegated.h"
 #include "auth/grant.h"
+#include "base/local.h"
 #include "store/account/user.h"
 
 struct ph_account_job ph_op_account_job(struct ph_operation *op, struct ph_bytes user)
@@ -50,8 +49,8 @@ int ph_op_adding(struct ph_operation *op, struct ph_bytes user, bool allows_uncl
 
 int ph_op_settled_user(struct ph_operation *op, struct ph_bytes *out_user)
 {
-    const int result = ph_op_user(op, out_user);
-    return result == PH_OK ? ph_account_check_settled(op->admin->accounts, *out_user, op->err) : result;
+    PH_TRY(ph_op_user(op, out_user));
+    return ph_account_check_settled(op->admin->accounts, *out_user, op->err);
 }
 
 int ph_op_check_same_user(struct ph_operation *op, struct ph_bytes user)
@@ -123,15 +122,12 @@ int ph_op_user_show(struct ph_operation *op)
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     struct ph_former_holders former;
     struct ph_bytes user = {0};
-    int result = ph_op_user(op, &user);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_user(op, &user));
     const struct ph_account_job job = ph_op_account_job(op, user);
     json_t *earlier = json_array();
     json_object_set_new(op->result, "user", ph_op_string(user));
     json_object_set_new(op->result, "id", id_of(ph_identity_key(states, user, &op->arena)));
-    result = ph_account_show(&job, op->result);
+    const int result = ph_account_show(&job, op->result);
     for (unsigned i = find_earlier_holders(op, user, &former); i < former.count; i++) {
         json_array_append_new(earlier, id_of(former.keys[i]));
     }
@@ -145,20 +141,17 @@ int ph_op_user_show(struct ph_operation *op)
 static int locate_tenure(struct ph_operation *op)
 {
     struct ph_bytes domain = {0};
-    int result = ph_op_text(op, "domain", &domain);
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    if (result == PH_OK) {
-        json_object_set_new(op->result, "tenure_start",
-                            json_integer((json_int_t)ph_domain_tenure_start_us(op->admin->accounts, domain)));
-        const struct ph_domain_rename *last =
-            ph_domain_last_rename(ph_accounts_states(op->admin->accounts), domain, &op->arena);
-        if (last != NULL) {
-            json_object_update_new(op->result,
-                                   json_pack("{s:o, s:o}", "renamed_from", ph_op_string(last->from),
-                                             "renamed_to", ph_op_string(last->to)));
-        }
+    PH_TRY(ph_op_text(op, "domain", &domain));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    json_object_set_new(op->result, "tenure_start",
+                        json_integer((json_int_t)ph_domain_tenure_start_us(op->admin->accounts, domain)));
+    const struct ph_domain_rename *last =
+        ph_domain_last_rename(ph_accounts_states(op->admin->accounts), domain, &op->arena);
+    if (last != NULL) {
+        json_object_update_new(op->result, json_pack("{s:o, s:o}", "renamed_from", ph_op_string(last->from),
+                                                     "renamed_to", ph_op_string(last->to)));
     }
-    return result;
+    return PH_OK;
 }
 
 /* For `restore --user`: "key" gives the "user" who has it, and "user" gives the "key" of its present or last holder.
@@ -212,25 +205,24 @@ static int set_limits(struct ph_operation *op, struct ph_bytes user)
         }
     }
     /* The list that is not given is written again, so it must be the current one. */
-    int result = ph_account_learn_changes(op->admin, op->err);
+    const int result = ph_account_learn_changes(op->admin, op->err);
     struct ph_login_limits limits = ph_access_limits(op->admin->accounts, user, &op->arena);
-    result = result == PH_OK ? ph_op_text_or(op, "protocols", limits.protocols, &limits.protocols) : result;
-    result = result == PH_OK ? ph_op_text_or(op, "networks", limits.networks, &limits.networks) : result;
-    result = result == PH_OK ? ph_access_parse_limits(&limits, &op->arena, op->err) : result;
-    if (result == PH_OK) {
-        result = ph_op_claim_settings(
-            op, user, PH_ACCOUNT_LIMITS,
-            json_pack("{s:o*, s:o*}", "protocols", given[0] == NULL ? NULL : ph_op_string(limits.protocols),
-                      "networks", given[1] == NULL ? NULL : ph_op_string(limits.networks)));
-    }
-    return result == PH_OK ? ph_access_set_limits(op->admin->accounts, user, &limits, op->err) : result;
+    PH_TRY(result);
+    PH_TRY(ph_op_text_or(op, "protocols", limits.protocols, &limits.protocols));
+    PH_TRY(ph_op_text_or(op, "networks", limits.networks, &limits.networks));
+    PH_TRY(ph_access_parse_limits(&limits, &op->arena, op->err));
+    PH_TRY(ph_op_claim_settings(
+        op, user, PH_ACCOUNT_LIMITS,
+        json_pack("{s:o*, s:o*}", "protocols", given[0] == NULL ? NULL : ph_op_string(limits.protocols),
+                  "networks", given[1] == NULL ? NULL : ph_op_string(limits.networks))));
+    return ph_access_set_limits(op->admin->accounts, user, &limits, op->err);
 }
 
 static int set_subject(struct ph_operation *op, struct ph_bytes user)
 {
     struct ph_subject bound = {.issuer = PH_BYTES("")};
-    const int result = ph_op_text(op, "oidc-subject", &bound.subject);
-    return result == PH_OK ? ph_subject_set(op->admin->accounts, user, &bound, op->err) : result;
+    PH_TRY(ph_op_text(op, "oidc-subject", &bound.subject));
+    return ph_subject_set(op->admin->accounts, user, &bound, op->err);
 }
 
 int ph_op_user_set(struct ph_operation *op)
@@ -243,17 +235,17 @@ int ph_op_user_set(struct ph_operation *op)
         return ph_fail(op->err, PH_EINVALID,
                        "nothing to set: give a display name, protocols, networks or an OIDC subject");
     }
-    int result = ph_op_settled_user(op, &user);
-    result = result == PH_OK ? ph_op_text_or(op, "display-name", PH_BYTES(""), &name) : result;
-    result = result == PH_OK ? ph_display_name_check(name, op->err) : result;
-    result = result == PH_OK && has_limits ? set_limits(op, user) : result;
-    result = result == PH_OK && has_subject ? set_subject(op, user) : result;
-    if (result == PH_OK && (has_limits || has_subject)) {
-        result = ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err);
+    PH_TRY(ph_op_settled_user(op, &user));
+    PH_TRY(ph_op_text_or(op, "display-name", PH_BYTES(""), &name));
+    PH_TRY(ph_display_name_check(name, op->err));
+    PH_TRY(has_limits ? set_limits(op, user) : PH_OK);
+    PH_TRY(has_subject ? set_subject(op, user) : PH_OK);
+    if (has_limits || has_subject) {
+        PH_TRY(ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err));
     }
-    return result == PH_OK && has_argument(op, "display-name")
+    return has_argument(op, "display-name")
                ? ph_user_set_display_name(op->admin->accounts, user, name, op->err)
-               : result;
+               : PH_OK;
 }
 
 /* ---- Suspension ---- */
@@ -270,12 +262,12 @@ int ph_op_check_site_suspension(struct ph_operation *op, struct ph_bytes user)
     if (ph_op_author(op->request) == PH_AUTHOR_SITE) {
         return PH_OK;
     }
-    const int result = ph_account_learn_changes(op->admin, op->err);
-    return result == PH_OK && ph_user_is_suspended(op->admin->accounts, user) &&
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    return ph_user_is_suspended(op->admin->accounts, user) &&
                    ph_account_author(&job, ph_record_kind(PH_ACCOUNT_SUSPENDED)->name, "yes") ==
                        PH_AUTHOR_SITE
                ? ph_author_refuse(PH_AUTHOR_SITE, "suspended: yes", op->err)
-               : result;
+               : PH_OK;
 }
 
 int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *state)
@@ -330,8 +322,8 @@ int ph_op_user_resume(struct ph_operation *op)
 static int take_name(struct ph_operation *op, const char *key, struct ph_bytes *out_name)
 {
     struct ph_bytes text = {0};
-    const int result = ph_op_text(op, key, &text);
-    return result == PH_OK ? ph_address_canonical(text, &op->arena, out_name, op->err) : result;
+    PH_TRY(ph_op_text(op, key, &text));
+    return ph_address_canonical(text, &op->arena, out_name, op->err);
 }
 
 int ph_op_user_rename(struct ph_operation *op)
@@ -364,20 +356,18 @@ int ph_op_user_rename(struct ph_operation *op)
     }
     const bool is_dry = ph_op_flag(op, "dry-run");
     ph_op_add_notice(op, is_dry ? "Dry run; nothing was changed." : NULL);
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    result = result == PH_OK ? ph_op_report_rename(op, from, to) : result;
-    if (result == PH_OK && is_dry) {
+    PH_TRY(result);
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_op_report_rename(op, from, to));
+    if (is_dry) {
         return ph_user_rename_check(op->admin, from, to, op->err);
     }
     /* A local alias would hide the directory entry that has the old address now. */
     const bool keeps_old_address = !is_in_directory && !ph_op_flag(op, "no-alias");
-    const char *postmaster =
-        result == PH_OK && !keeps_old_address ? ph_op_postmaster_address(op, from) : NULL;
-    result = result == PH_OK ? ph_op_rename_with_warning(op, from, to, keeps_old_address) : result;
-    if (result == PH_OK) {
-        ph_op_warn_of_lost_postmaster(op, postmaster, to);
-    }
-    return result;
+    const char *postmaster = !keeps_old_address ? ph_op_postmaster_address(op, from) : NULL;
+    PH_TRY(ph_op_rename_with_warning(op, from, to, keeps_old_address));
+    ph_op_warn_of_lost_postmaster(op, postmaster, to);
+    return PH_OK;
 }
 
 /* ---- Tokens and app passwords ---- */
@@ -385,37 +375,32 @@ int ph_op_user_rename(struct ph_operation *op)
 static void put_names(struct ph_buf *out, const char *kind, const json_t *names)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
-        char *quoted = json_dumps(json_array_get(names, i), JSON_ENCODE_ANY);
+        PH_LOCAL_HEAP char *quoted = json_dumps(json_array_get(names, i), JSON_ENCODE_ANY);
         ph_buf_printf(out, "\n  %s %s", kind, quoted);
-        free(quoted);
     }
 }
 
 static void report(struct ph_operation *op, bool is_revoked)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
-    json_t *defaults = json_pack("{s:[], s:[], s:b}", "tokens", "app_passwords", "revoked", is_revoked);
+    PH_LOCAL_BUF(text, SIZE_MAX);
+    json_auto_t *defaults = json_pack("{s:[], s:[], s:b}", "tokens", "app_passwords", "revoked", is_revoked);
     ph_buf_str(&text,
                is_revoked ? "Revoked:" : "These credentials remain valid (--revoke-tokens revokes them):");
     put_names(&text, "token", json_object_get(op->result, "tokens"));
     put_names(&text, "app password", json_object_get(op->result, "app_passwords"));
     json_object_update_missing(op->result, defaults);
     json_object_set_new(op->result, "notice", json_string(ph_buf_cstr(&text)));
-    json_decref(defaults);
-    ph_buf_fini(&text);
 }
 
 static int list_or_revoke(struct ph_operation *op, struct ph_bytes user, bool revokes)
 {
     struct ph_account_job job = ph_op_account_job(op, user);
     job.is_dry_run = !revokes;
-    int result = ph_account_clear(&job, PH_ACCOUNT_REVOKE, op->result);
-    if (result == PH_OK && json_object_size(op->result) > 0) {
+    PH_TRY(ph_account_clear(&job, PH_ACCOUNT_REVOKE, op->result));
+    if (json_object_size(op->result) > 0) {
         report(op, revokes);
     }
-    return result == PH_OK && revokes
-               ? ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err)
-               : result;
+    return revokes ? ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err) : PH_OK;
 }
 
 int ph_op_after_new_password(struct ph_operation *op, struct ph_bytes user)
@@ -431,6 +416,6 @@ int ph_op_after_new_password(struct ph_operation *op, struct ph_bytes user)
 int ph_op_user_revoke_tokens(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
-    const int result = ph_op_settled_user(op, &user);
-    return result == PH_OK ? list_or_revoke(op, user, true) : result;
+    PH_TRY(ph_op_settled_user(op, &user));
+    return list_or_revoke(op, user, true);
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `lockout list` and `lockout clear`: the users and addresses that this server refuses after too many failed logins. */
-#include <stdlib.h>
 
 #include "account/user_name.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
 #include "auth/throttle.h"
+#include "base/local.h"
 
 static int check_server(struct ph_operation *op)
 {
@@ -29,19 +29,16 @@ static json_t *item_of(struct ph_operation *op, const struct ph_lockout *lockout
 
 int ph_op_lockout_list(struct ph_operation *op)
 {
-    int result = check_server(op);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(check_server(op));
     size_t count = 0;
-    struct ph_lockout *lockouts = ph_throttle_lockouts(ph_auth_throttle(op->admin->auth), &count);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_LOCAL_HEAP struct ph_lockout *lockouts =
+        ph_throttle_lockouts(ph_auth_throttle(op->admin->auth), &count);
+    for (size_t i = 0; i < count; i++) {
         if (ph_grant_covers_text(op->request->grant, ph_bytes_str(lockouts[i].user))) {
-            result = ph_op_item(op, item_of(op, &lockouts[i]));
+            PH_TRY(ph_op_item(op, item_of(op, &lockouts[i])));
         }
     }
-    free(lockouts);
-    return result;
+    return PH_OK;
 }
 
 static unsigned clear(struct ph_operation *op, struct ph_bytes name)
@@ -68,15 +65,11 @@ int ph_op_lockout_clear(struct ph_operation *op)
 {
     const bool is_all = json_is_true(json_object_get(op->request->arguments, "all"));
     struct ph_bytes name = {0};
-    int result = check_server(op);
-    if (result == PH_OK) {
-        result = ph_op_text_or(op, "name", PH_BYTES(""), &name);
+    PH_TRY(check_server(op));
+    PH_TRY(ph_op_text_or(op, "name", PH_BYTES(""), &name));
+    if (is_all == (name.len > 0)) {
+        return ph_fail(op->err, PH_EINVALID, "expected either a user, an IP address, or --all");
     }
-    if (result == PH_OK && is_all == (name.len > 0)) {
-        result = ph_fail(op->err, PH_EINVALID, "expected either a user, an IP address, or --all");
-    }
-    if (result == PH_OK) {
-        json_object_set_new(op->result, "cleared", json_integer(clear(op, name)));
-    }
-    return result;
+    json_object_set_new(op->result, "cleared", json_integer(clear(op, name)));
+    return PH_OK;
 }

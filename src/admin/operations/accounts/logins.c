@@ -2,6 +2,7 @@
 /* `user logins`: account/last_login.h. */
 #include "account/last_login.h"
 #include "admin/operations/functions.h"
+#include "base/local.h"
 
 static json_t *item_of(const struct ph_login_entry *entry)
 {
@@ -17,12 +18,11 @@ static json_t *item_of(const struct ph_login_entry *entry)
 int ph_op_user_logins(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
-    struct ph_login_list list = {0};
-    int result = ph_op_user(op, &user);
-    result = result == PH_OK ? ph_last_login_list(op->admin->accounts, user, &list, op->err) : result;
-    for (size_t i = 0; result == PH_OK && i < list.entries.count; i++) {
-        result = ph_op_item(op, item_of(&list.entries.items[i]));
+    PH_LOCAL(ph_login_list_fini) struct ph_login_list list = {0};
+    PH_TRY(ph_op_user(op, &user));
+    PH_TRY(ph_last_login_list(op->admin->accounts, user, &list, op->err));
+    for (size_t i = 0; i < list.entries.count; i++) {
+        PH_TRY(ph_op_item(op, item_of(&list.entries.items[i])));
     }
-    ph_login_list_fini(&list);
-    return result;
+    return PH_OK;
 }

@@ -5,6 +5,7 @@
 #include "account/mapping/james_mappings.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/permission.h"
+#include "base/local.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/rules.h"
 
@@ -68,15 +69,13 @@ bool ph_op_find_missing_target(struct ph_operation *op, const struct ph_mapping 
                                const json_t *planned, const char **out_effect)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_arena lookup;
+    PH_LOCAL_ARENA(lookup);
     struct ph_bytes missing = {0};
-    ph_arena_init(&lookup, 0);
     const bool is_missing = ph_recipient_is_missing_target(accounts, op->admin->subaddress_separator,
                                                            mapping->target, &lookup, &missing);
     const bool may_be_caught =
         mapping->type != PH_MAPPING_FORWARD || ph_accounts_is_shared_with_james(accounts);
     *out_effect = is_missing && may_be_caught ? describe_catch_all(op, missing, planned) : "";
-    ph_arena_fini(&lookup);
     return is_missing;
 }
 

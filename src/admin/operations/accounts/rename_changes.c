@@ -17,6 +17,7 @@
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/grant.h"
+#include "base/local.h"
 #include "delivery/policy/retention.h"
 
 static const char *text_of(struct ph_operation *op, struct ph_bytes text)
@@ -49,7 +50,7 @@ void ph_op_put_list(struct ph_operation *op, const char *key, const char *headin
 {
     const size_t count = json_array_size(texts);
     const char **sorted = ph_arena_alloc(&op->arena, (count + 1) * sizeof *sorted);
-    struct ph_buf lines = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(lines, SIZE_MAX);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
         sorted[i] = json_string_value(json_array_get(texts, i));
@@ -62,7 +63,6 @@ void ph_op_put_list(struct ph_operation *op, const char *key, const char *headin
     }
     json_object_set_new(op->result, key, list);
     ph_op_add_notice(op, count > 0 ? ph_buf_cstr(&lines) : NULL);
-    ph_buf_fini(&lines);
 }
 
 static bool is_domain_setting(const struct ph_rule_type *type, const struct ph_rule *rule)
@@ -198,12 +198,11 @@ static int compare_quotas(const struct comparison *c, struct ph_bytes user)
     struct ph_operation *op = c->op;
     const struct ph_bytes names[] = {c->name, c->other};
     struct ph_quota_limits limits[2][PH_QUOTA_SCOPE_COUNT] = {0};
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < 2; i++) {
-        result = ph_store_quota_limits_get(op->admin->db, names[i], limits[i], op->err);
+    for (size_t i = 0; i < 2; i++) {
+        PH_TRY(ph_store_quota_limits_get(op->admin->db, names[i], limits[i], op->err));
     }
     const struct ph_quota_limits *own = &limits[ph_bytes_eq(user, c->name) ? 0 : 1][PH_QUOTA_USER];
-    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         const unsigned scope = limits[0][PH_QUOTA_DOMAIN].is_set[type] ? PH_QUOTA_DOMAIN : PH_QUOTA_GLOBAL;
         const struct ph_quota_limits *one = &limits[0][scope];
         const struct ph_quota_limits *other =
@@ -221,7 +220,7 @@ static int compare_quotas(const struct comparison *c, struct ph_bytes user)
                                 type == PH_QUOTA_OCTETS ? "bytes" : "messages", max));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* The holds of the old domain follow the account. */
@@ -241,9 +240,9 @@ static int compare_domains(const struct comparison *c)
     if (ph_domain_is_suspended(accounts, domain) && !ph_domain_is_suspended(accounts, other)) {
         ph_op_add_text(c->texts, ph_arena_printf(&op->arena, "suspension of %s", text_of(op, domain)));
     }
-    const int result = compare_quotas(c, c->is_ending ? c->name : c->other);
-    if (result != PH_OK || is_of_domain(c)) {
-        return result;
+    PH_TRY(compare_quotas(c, c->is_ending ? c->name : c->other));
+    if (is_of_domain(c)) {
+        return PH_OK;
     }
     compare_site_rules(c, PH_RULE_SETTING);
     compare_site_rules(c, PH_RULE_RETENTION);

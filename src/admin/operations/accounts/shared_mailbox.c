@@ -8,6 +8,7 @@
 #include "auth/password/foreign_hash.h"
 #include "auth/password/user_import.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/group_rights.h"
@@ -25,16 +26,13 @@ static int find_grantee(struct ph_operation *op, struct ph_bytes address, struct
 {
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes name = {0};
-    int result = ph_op_user_name(op, "group", &name);
-    result = result == PH_OK ? ph_domains_check_together(accounts, address, name, op->err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_user_name(op, "group", &name));
+    PH_TRY(ph_domains_check_together(accounts, address, name, op->err));
     const char *text = ph_arena_strdup(&op->arena, name);
     if (ph_bytes_eq(name, address)) {
         return ph_fail(op->err, PH_EINVALID, "the shared mailbox and its group need different addresses");
     }
-    result = ph_user_check(accounts, name, op->err);
+    int result = ph_user_check(accounts, name, op->err);
     if (result == PH_OK) {
         *out_grantee = (struct grantee){name, ph_term_account(accounts, name, &op->arena)};
         return PH_OK;

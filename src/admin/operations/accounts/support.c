@@ -6,6 +6,7 @@
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/hold.h"
 #include "base/duration.h"
+#include "base/local.h"
 
 enum { HOURS_MAX = 24 };
 
@@ -13,10 +14,7 @@ static int read_expiry(struct ph_operation *op, uint64_t *out_until_ms)
 {
     struct ph_bytes text = {0};
     uint64_t seconds = 0;
-    const int result = ph_op_text_or(op, "for", PH_BYTES("1h"), &text);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_text_or(op, "for", PH_BYTES("1h"), &text));
     const char *given = ph_arena_strdup(&op->arena, text);
     if (!ph_duration_parse(given, "", &seconds) || seconds > HOURS_MAX * UINT64_C(3600)) {
         return ph_fail(op->err, PH_EINVALID,
@@ -31,20 +29,18 @@ int ph_op_support_grant(struct ph_operation *op)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_support_grant grant = {0};
-    int result = json_object_get(op->request->arguments, "to") != NULL
-                     ? ph_op_user_name(op, "to", &grant.administrator)
-                     : ph_fail(op->err, PH_EINVALID, "--to is required: name the administrator");
-    result = result == PH_OK ? ph_op_reason(op, "the access is needed", &grant.reason) : result;
-    result = result == PH_OK ? read_expiry(op, &grant.until_ms) : result;
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    result = result == PH_OK ? ph_op_settled_user(op, &grant.user) : result;
-    result =
-        result == PH_OK ? ph_support_check_role(accounts, grant.user, grant.administrator, op->err) : result;
-    result = result == PH_OK ? ph_support_put(accounts, &grant, op->err) : result;
-    if (result == PH_OK) {
-        json_object_update_new(op->result, ph_support_item(&grant));
+    if (json_object_get(op->request->arguments, "to") == NULL) {
+        return ph_fail(op->err, PH_EINVALID, "--to is required: name the administrator");
     }
-    return result;
+    PH_TRY(ph_op_user_name(op, "to", &grant.administrator));
+    PH_TRY(ph_op_reason(op, "the access is needed", &grant.reason));
+    PH_TRY(read_expiry(op, &grant.until_ms));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_op_settled_user(op, &grant.user));
+    PH_TRY(ph_support_check_role(accounts, grant.user, grant.administrator, op->err));
+    PH_TRY(ph_support_put(accounts, &grant, op->err));
+    json_object_update_new(op->result, ph_support_item(&grant));
+    return PH_OK;
 }
 
 int ph_op_support_list(struct ph_operation *op)
@@ -65,8 +61,8 @@ int ph_op_support_revoke(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
     struct ph_bytes administrator = {0};
-    int result = ph_account_learn_changes(op->admin, op->err);
-    result = result == PH_OK ? ph_op_user(op, &user) : result;
-    result = result == PH_OK ? ph_op_user_name(op, "who", &administrator) : result;
-    return result == PH_OK ? ph_support_revoke(op->admin->accounts, user, administrator, op->err) : result;
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_op_user(op, &user));
+    PH_TRY(ph_op_user_name(op, "who", &administrator));
+    return ph_support_revoke(op->admin->accounts, user, administrator, op->err);
 }

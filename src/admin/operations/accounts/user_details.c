@@ -5,6 +5,7 @@
 #include "account/last_login.h"
 #include "admin/account/account_data.h"
 #include "admin/core/narrowing.h"
+#include "base/local.h"
 #include "mailbox/counts/counts.h"
 
 /* Returns the first state that applies. A closed account is suspended too. */
@@ -27,16 +28,11 @@ static const char *state_of(struct ph_accounts *accounts, struct ph_bytes user)
 static int describe(struct ph_bytes user, void *ctx)
 {
     struct ph_operation *op = ctx;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_last_login login;
     struct ph_usage usage = {0};
-    ph_arena_init(&arena, 0);
-    int result = ph_last_login_get(op->admin->accounts, user, &arena, &login, op->err);
-    ph_arena_fini(&arena);
-    result = result == PH_OK ? ph_counts_usage(op->admin->mailboxes, user, &usage, NULL, op->err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_last_login_get(op->admin->accounts, user, &arena, &login, op->err));
+    PH_TRY(ph_counts_usage(op->admin->mailboxes, user, &usage, NULL, op->err));
     return ph_op_item(op,
                       json_pack("{s:o, s:s, s:I, s:I, s:o}", "user", ph_op_string(user), "state",
                                 state_of(op->admin->accounts, user), "messages", (json_int_t)usage.messages,
@@ -46,6 +42,6 @@ static int describe(struct ph_bytes user, void *ctx)
 
 int ph_op_user_details(struct ph_operation *op)
 {
-    const int result = ph_account_learn_changes(op->admin, op->err);
-    return result == PH_OK ? ph_op_each_selected_user(op, describe) : result;
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    return ph_op_each_selected_user(op, describe);
 }

@@ -2,6 +2,7 @@
 /* `user export`: one item for each user, with what `user import` reads. Users of an LDAP directory are only counted. */
 #include "admin/operations/functions.h"
 #include "auth/password/user_import.h"
+#include "base/local.h"
 
 struct listing {
     struct ph_operation *op;
@@ -26,23 +27,17 @@ static int export_user(struct ph_bytes user, void *ctx)
     struct ph_bytes display_name = {0};
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     ph_arena_reset(&listing->arena);
-    int result = ph_store_user_get(op->admin->db, user, &listing->arena, &row, op->err);
+    const int result = ph_store_user_get(op->admin->db, user, &listing->arena, &row, op->err);
     if (result == PH_ENOTFOUND) {
         return PH_OK; /* removed since it was listed */
     }
-    if (result == PH_OK && ph_bytes_eq(row.alg, PH_BYTES("ldap"))) {
+    PH_TRY(result);
+    if (ph_bytes_eq(row.alg, PH_BYTES("ldap"))) {
         listing->directory_users++;
         return PH_OK;
     }
-    if (result == PH_OK) {
-        result = ph_user_display_name(op->admin->accounts, user, &listing->arena, &display_name, op->err);
-    }
-    if (result == PH_OK) {
-        result = ph_store_quota_limits_get(op->admin->db, user, limits, op->err);
-    }
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_user_display_name(op->admin->accounts, user, &listing->arena, &display_name, op->err));
+    PH_TRY(ph_store_quota_limits_get(op->admin->db, user, limits, op->err));
     const struct ph_credential_text text = ph_credential_format(&row, &listing->arena);
     return ph_op_item(op,
                       json_pack("{s:o, s:o, s:o, s:b, s:o, s:o, s:o}", "user", ph_op_string(user), "password",

@@ -18,6 +18,7 @@
 #include "auth/password/foreign_hash.h"
 #include "auth/password/user_password.h"
 #include "base/crew.h"
+#include "base/local.h"
 #include "delivery/expand/recipient.h"
 #include "mailbox/user/quota.h"
 #include "store/account/james_limit.h"
@@ -87,23 +88,17 @@ static int check_user(const struct ph_admin *admin, struct user *user)
                                             text_of(user, "scram")};
     struct ph_error *err = &user->error;
     user->has_password = text.password.len > 0;
-    int result = ph_address_canonical(text_of(user, "user"), &user->arena, &user->row.name, err);
-    result =
-        result == PH_OK ? ph_address_respell(admin->accounts, &user->row.name, &user->arena, err) : result;
-    if (result == PH_OK) {
-        result = ph_display_name_check(text_of(user, "display_name"), err);
-    }
-    if (result == PH_OK && user->has_password) {
-        result = ph_credential_parse(admin->accounts, &text, &user->arena, &user->row, &user->plain, err);
-    }
-    if (result != PH_OK) {
-        return result;
+    PH_TRY(ph_address_canonical(text_of(user, "user"), &user->arena, &user->row.name, err));
+    PH_TRY(ph_address_respell(admin->accounts, &user->row.name, &user->arena, err));
+    PH_TRY(ph_display_name_check(text_of(user, "display_name"), err));
+    if (user->has_password) {
+        PH_TRY(ph_credential_parse(admin->accounts, &text, &user->arena, &user->row, &user->plain, err));
     }
     /* The rename would discard a new password or a suspension of the old name. */
     if (ph_account_check_not_moving(ph_accounts_states(admin->accounts), user->row.name, err) != PH_OK) {
         return ph_fail(err, PH_ECONFLICT, "%s", err->text);
     }
-    result = ph_store_user_get(admin->db, user->row.name, &user->arena, &user->stored, err);
+    const int result = ph_store_user_get(admin->db, user->row.name, &user->arena, &user->stored, err);
     user->exists = result == PH_OK;
     if (user->exists && ph_bytes_eq(user->stored.alg, PH_BYTES("ldap"))) {
         return ph_fail(err, PH_ECONFLICT, "the user comes from the LDAP directory: change it there");
@@ -188,16 +183,14 @@ static int put_display_name(const struct batch *batch, struct user *user, struct
 {
     const struct ph_bytes wanted = ph_bytes_trim(text_of(user, "display_name"));
     struct ph_bytes stored = {0};
-    int result = PH_OK;
     if (wanted.len > 0 && user->exists) {
-        result = ph_user_display_name(batch->op->admin->accounts, user->row.name, &user->arena, &stored,
-                                      &user->error);
+        PH_TRY(ph_user_display_name(batch->op->admin->accounts, user->row.name, &user->arena, &stored,
+                                    &user->error));
     }
-    if (result == PH_OK && !ph_bytes_eq(wanted, stored) &&
-        may_write(batch, user, stored.len > 0, "display name")) {
+    if (!ph_bytes_eq(wanted, stored) && may_write(batch, user, stored.len > 0, "display name")) {
         ph_user_plan_display_name(plan, user->row.name, wanted);
     }
-    return result;
+    return PH_OK;
 }
 
 static int put_limit(const struct batch *batch, struct user *user, enum ph_quota_type type,
@@ -212,31 +205,26 @@ static int put_limit(const struct batch *batch, struct user *user, enum ph_quota
         json_integer_value(wanted) < 0 ? PH_QUOTA_UNLIMITED : (uint64_t)json_integer_value(wanted);
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
-    const int result =
-        user->exists ? ph_store_quota_limits_get(db, user->row.name, limits, &user->error) : PH_OK;
-    if (result == PH_OK && (!own->is_set[type] || own->max[type] != max) &&
+    PH_TRY(user->exists ? ph_store_quota_limits_get(db, user->row.name, limits, &user->error) : PH_OK);
+    if ((!own->is_set[type] || own->max[type] != max) &&
         may_write(batch, user, own->is_set[type], limit_keys[type])) {
         ph_store_limit_set(db, plan, PH_QUOTA_USER, user->row.name, type, &max);
         user->new_limits.is_set[type] = true;
         user->new_limits.max[type] = max;
     }
-    return result;
+    return PH_OK;
 }
 
 static int plan_user(const struct batch *batch, struct user *user, struct ph_plan *plan)
 {
     ph_plan_init(plan, &user->arena);
-    int result = put_password(batch, user, plan);
-    if (result == PH_OK) {
-        result = put_suspension(batch, user);
+    PH_TRY(put_password(batch, user, plan));
+    PH_TRY(put_suspension(batch, user));
+    PH_TRY(put_display_name(batch, user, plan));
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
+        PH_TRY(put_limit(batch, user, type, plan));
     }
-    if (result == PH_OK) {
-        result = put_display_name(batch, user, plan);
-    }
-    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
-        result = put_limit(batch, user, type, plan);
-    }
-    return result;
+    return PH_OK;
 }
 
 /* Sets one of the new limits again through the mailbox layer, which then drops all the limits that it has cached. */
@@ -332,12 +320,11 @@ static int add_alias(const struct batch *batch, struct user *user, struct ph_byt
 
 static int add_aliases(const struct batch *batch, struct user *user)
 {
-    int result = PH_OK;
     for (struct ph_bytes rest = ph_bytes_trim(text_of(user, "aliases"));
-         result == PH_OK && user->error.code == PH_OK && rest.len > 0;) {
-        result = add_alias(batch, user, ph_bytes_next_word(&rest));
+         user->error.code == PH_OK && rest.len > 0;) {
+        PH_TRY(add_alias(batch, user, ph_bytes_next_word(&rest)));
     }
-    return result;
+    return PH_OK;
 }
 
 static int report(struct ph_operation *op, struct user *user)
@@ -374,10 +361,9 @@ static int take_place(const struct batch *batch, struct user *user)
     const char *key = ph_arena_strdup(&user->arena, ph_customer_of(accounts, domain, &user->arena));
     const json_t *known = json_object_get(batch->free_places, key);
     uint64_t count = (uint64_t)json_integer_value(known);
-    const int result =
-        known == NULL ? ph_domain_count_free_places(accounts, domain, &count, &user->error) : PH_OK;
-    if (result != PH_OK || count == PH_DOMAIN_UNSET) {
-        return result;
+    PH_TRY(known == NULL ? ph_domain_count_free_places(accounts, domain, &count, &user->error) : PH_OK);
+    if (count == PH_DOMAIN_UNSET) {
+        return PH_OK;
     }
     json_object_set_new(batch->free_places, key, json_integer(count == 0 ? 0 : (json_int_t)count - 1));
     return count == 0 ? ph_domain_refuse_user(accounts, domain, &user->error) : PH_OK;
@@ -417,12 +403,12 @@ static int run_batch(struct batch *batch)
         }
     }
     hash_all(batch);
-    int result = write_claimed(batch);
-    for (size_t i = 0; result == PH_OK && i < batch->count; i++) {
-        result = add_aliases(batch, &batch->users[i]);
-        result = result == PH_OK ? report(batch->op, &batch->users[i]) : result;
+    PH_TRY(write_claimed(batch));
+    for (size_t i = 0; i < batch->count; i++) {
+        PH_TRY(add_aliases(batch, &batch->users[i]));
+        PH_TRY(report(batch->op, &batch->users[i]));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_user_import(struct ph_operation *op)

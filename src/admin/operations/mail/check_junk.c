@@ -3,10 +3,10 @@
  * `junk check`, for `doctor`: the users whose spam is filed where POP3 cannot read it. It costs one statement for each user, and a
  * few more if their last login was by POP3.
  */
-#include <stdlib.h>
 
 #include "account/last_login.h"
 #include "admin/operations/functions.h"
+#include "base/local.h"
 #include "delivery/policy/policy.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/tree/uses.h"
@@ -30,14 +30,13 @@ static int note_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 static int check_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct check *check = ctx;
-    struct ph_pop3_entry *entries = NULL;
+    PH_LOCAL_HEAP struct ph_pop3_entry *entries = NULL;
     size_t count = 0;
     if ((ph_uses_of(&check->uses, &mailbox->id) & PH_USE_JUNK) == 0) {
         return PH_OK;
     }
     const int result = ph_listing_read(check->op->admin->mailboxes, &mailbox->id, 1, &entries, &count, NULL,
                                        NULL, check->op->err);
-    free(entries);
     check->has_junk |= count > 0;
     return result;
 }
@@ -47,9 +46,9 @@ static int find_junk(struct check *check, struct ph_bytes user)
     struct ph_mailboxes *mailboxes = check->op->admin->mailboxes;
     struct ph_error *err = check->op->err;
     const struct ph_access access = {.user = user, .is_administrator = true};
-    int result = ph_uses_read(mailboxes, &access, &check->uses, err);
-    result = result == PH_OK ? ph_mailbox_list(mailboxes, &access, user, note_mailbox, check, err) : result;
-    return result == PH_OK ? ph_mailbox_list(mailboxes, &access, user, check_mailbox, check, err) : result;
+    PH_TRY(ph_uses_read(mailboxes, &access, &check->uses, err));
+    PH_TRY(ph_mailbox_list(mailboxes, &access, user, note_mailbox, check, err));
+    return ph_mailbox_list(mailboxes, &access, user, check_mailbox, check, err);
 }
 
 static int check_user(struct ph_bytes user, void *ctx)
@@ -62,13 +61,13 @@ static int check_user(struct ph_bytes user, void *ctx)
     if (ph_bytes_eq(ph_policy_get(accounts, PH_SETTING_SPAM, user, user, &check->arena), PH_BYTES("tag"))) {
         return PH_OK;
     }
-    int result = ph_last_login_get(accounts, user, &check->arena, &login, check->op->err);
-    if (result == PH_OK && ph_bytes_eq(login.protocol, PH_BYTES("pop3"))) {
-        result = find_junk(check, user);
+    PH_TRY(ph_last_login_get(accounts, user, &check->arena, &login, check->op->err));
+    if (ph_bytes_eq(login.protocol, PH_BYTES("pop3"))) {
+        PH_TRY(find_junk(check, user));
     }
-    return result == PH_OK && check->has_junk && ++check->found <= NAMED_MAX
+    return check->has_junk && ++check->found <= NAMED_MAX
                ? ph_op_item(check->op, json_pack("{s:o}", "user", ph_op_string(user)))
-               : result;
+               : PH_OK;
 }
 
 /* The result's "more" counts the users who are not listed. */

@@ -12,6 +12,7 @@
 
 #include "admin/operations/functions.h"
 #include "base/day_files.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/rfc3339.h"
 #include "mailbox/history.h"
@@ -42,10 +43,9 @@ bool ph_history_line_member(const struct ph_history_line *line, const char *key,
     const struct ph_bytes rest = find_value(line->text, key, '"');
     *out_value = ph_bytes_first(rest, ph_bytes_find(rest, '"'));
     if (ph_bytes_find(*out_value, '\\') < out_value->len) {
-        json_t *value = json_loadb((const char *)rest.ptr - 1, rest.len + 1,
-                                   JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK, NULL);
+        json_auto_t *value = json_loadb((const char *)rest.ptr - 1, rest.len + 1,
+                                        JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK, NULL);
         *out_value = ph_arena_bytes(line->arena, ph_bytes_str(json_string_value(value)));
-        json_decref(value);
     }
     return rest.len > 0;
 }
@@ -111,7 +111,7 @@ static int compare(const void *one_ptr, const void *other_ptr)
 void ph_history_sort(json_t *events)
 {
     const size_t count = json_array_size(events);
-    struct dated *order = ph_alloc((count + 1) * sizeof *order);
+    PH_LOCAL_HEAP struct dated *order = ph_alloc((count + 1) * sizeof *order);
     for (size_t i = 0; i < count; i++) {
         json_t *event = json_incref(json_array_get(events, i));
         order[i] = (struct dated){ph_history_time_us(event), i, event};
@@ -120,16 +120,15 @@ void ph_history_sort(json_t *events)
     for (size_t i = 0; i < count; i++) {
         json_array_set_new(events, i, order[i].event);
     }
-    free(order);
 }
 
 /* ---- Ids ---- */
 
 int ph_history_id_argument(struct ph_operation *op, struct ph_bytes *out_id)
 {
-    int result = ph_op_text_or(op, "id", PH_BYTES(""), out_id);
-    if (result != PH_OK || out_id->len == 0) {
-        return result;
+    PH_TRY(ph_op_text_or(op, "id", PH_BYTES(""), out_id));
+    if (out_id->len == 0) {
+        return PH_OK;
     }
     if (ph_bytes_find(*out_id, '@') < out_id->len) {
         return ph_fail(
@@ -138,13 +137,11 @@ int ph_history_id_argument(struct ph_operation *op, struct ph_bytes *out_id)
             "use `posthouse trace` with --message-id, --from or --to");
     }
     struct ph_uuid id;
-    result = ph_op_id(op, json_object_get(op->request->arguments, "id"), &id);
-    if (result == PH_OK) {
-        char *text = ph_arena_alloc(&op->arena, PH_UUID_TEXT_LEN + 1);
-        ph_uuid_format(&id, text);
-        *out_id = ph_bytes_str(text);
-    }
-    return result;
+    PH_TRY(ph_op_id(op, json_object_get(op->request->arguments, "id"), &id));
+    char *text = ph_arena_alloc(&op->arena, PH_UUID_TEXT_LEN + 1);
+    ph_uuid_format(&id, text);
+    *out_id = ph_bytes_str(text);
+    return PH_OK;
 }
 
 uint64_t ph_history_id_since(const struct ph_operation *op, struct ph_bytes id)
@@ -207,18 +204,16 @@ static int read_line(struct reader *reader, const char *text, size_t len)
 
 static int read_forward(struct reader *reader, FILE *file)
 {
-    char *line = NULL;
+    PH_LOCAL_HEAP char *line = NULL;
     size_t capacity = 0;
     ssize_t len;
-    int result = PH_OK;
-    while (result == PH_OK && (len = getline(&line, &capacity, file)) > 0) {
-        result = read_line(reader, line, (size_t)len);
+    while ((len = getline(&line, &capacity, file)) > 0) {
+        PH_TRY(read_line(reader, line, (size_t)len));
     }
-    if (result == PH_OK && ferror(file) != 0) {
-        result = fail_file(reader);
+    if (ferror(file) != 0) {
+        return fail_file(reader);
     }
-    free(line);
-    return result;
+    return PH_OK;
 }
 
 /* Reads the lines of BLOCK from the last to the first, and reduces *LEN to the bytes that are left: the end of a line that may

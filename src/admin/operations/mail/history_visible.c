@@ -52,27 +52,23 @@ void ph_history_keep_visible(const struct ph_grant *grant, struct ph_accounts *a
     if (!ph_grant_is_limited(grant)) {
         return;
     }
-    json_t *queued = json_object();
-    json_t *kept = json_array();
+    json_auto_t *queued = json_object();
+    json_auto_t *kept = json_array();
     for (size_t i = 0; i < json_array_size(events); i++) {
         const json_t *event = json_array_get(events, i);
-        json_t *key = ph_history_is_visible(grant, accounts, event) ? queued_key(event) : NULL;
+        json_auto_t *key = ph_history_is_visible(grant, accounts, event) ? queued_key(event) : NULL;
         if (key != NULL) {
             json_object_set_new(queued, json_string_value(key), json_true());
         }
-        json_decref(key);
     }
     for (size_t i = 0; i < json_array_size(events); i++) {
         json_t *event = json_array_get(events, i);
-        json_t *key = ph_history_text(event, "user").len == 0 ? queued_key(event) : NULL;
+        json_auto_t *key = ph_history_text(event, "user").len == 0 ? queued_key(event) : NULL;
         if (ph_history_is_visible(grant, accounts, event) ||
             (key != NULL && json_object_get(queued, json_string_value(key)) != NULL)) {
             json_array_append(kept, event);
         }
-        json_decref(key);
     }
     json_array_clear(events);
     json_array_extend(events, kept);
-    json_decref(kept);
-    json_decref(queued);
 }

@@ -6,6 +6,7 @@
 #include "admin/account/rule_types.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/mail/expire.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailauth/keys.h"
 #include "mailauth/signer.h"
@@ -40,8 +41,8 @@ static int read_domain(struct ph_operation *op, struct ph_bytes *out_domain)
         return ph_op_domain(op, out_domain);
     }
     struct ph_bytes text = {0};
-    const int result = ph_op_text(op, "domain", &text);
-    return result == PH_OK ? ph_domain_canonical(text, &op->arena, out_domain, op->err) : result;
+    PH_TRY(ph_op_text(op, "domain", &text));
+    return ph_domain_canonical(text, &op->arena, out_domain, op->err);
 }
 
 /* ---- Rules and quotas ---- */
@@ -72,11 +73,10 @@ static int import_rule(struct ph_operation *op)
     struct ph_accounts *accounts = op->admin->accounts;
     enum ph_account_state kind = PH_RULE_SETTING;
     struct ph_rule rule = {0};
-    int result = read_rule(op, &kind, &rule);
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    if (result != PH_OK ||
-        (ph_op_flag(op, "if_first") && ph_rules_of(accounts, kind, rule.subject, &op->arena) != NULL)) {
-        return result;
+    PH_TRY(read_rule(op, &kind, &rule));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    if (ph_op_flag(op, "if_first") && ph_rules_of(accounts, kind, rule.subject, &op->arena) != NULL) {
+        return PH_OK;
     }
     const struct ph_bytes stored = ph_rule_get(accounts, kind, rule.subject, rule.key, &op->arena);
     if (stored.len > 0) {
@@ -102,18 +102,16 @@ static int import_quota(struct ph_operation *op)
     if (type >= PH_QUOTA_TYPE_COUNT) {
         return ph_fail(op->err, PH_EINVALID, "expected a kind of quota");
     }
-    int result = read_domain(op, &domain);
-    if (result == PH_OK) {
-        const struct ph_bytes anyone = ph_address_join(PH_BYTES("*"), domain, &op->arena);
-        result = ph_store_quota_limits_get(op->admin->db, anyone, limits, op->err);
-    }
-    if (result == PH_OK && limits[PH_QUOTA_DOMAIN].is_set[type]) {
+    PH_TRY(read_domain(op, &domain));
+    const struct ph_bytes anyone = ph_address_join(PH_BYTES("*"), domain, &op->arena);
+    PH_TRY(ph_store_quota_limits_get(op->admin->db, anyone, limits, op->err));
+    if (limits[PH_QUOTA_DOMAIN].is_set[type]) {
         return limits[PH_QUOTA_DOMAIN].max[type] == max ? PH_OK
                                                         : note_conflict(op, "it has another value now");
     }
-    return result == PH_OK && note_missing(op) ? ph_quota_set(op->admin->mailboxes, &access, PH_QUOTA_DOMAIN,
-                                                              domain, (enum ph_quota_type)type, &max, op->err)
-                                               : result;
+    return note_missing(op) ? ph_quota_set(op->admin->mailboxes, &access, PH_QUOTA_DOMAIN, domain,
+                                           (enum ph_quota_type)type, &max, op->err)
+                            : PH_OK;
 }
 
 /* ---- DKIM keys ---- */
@@ -232,8 +230,8 @@ static int import_use(struct ph_operation *op)
     }
     struct ph_plan plan;
     ph_plan_init(&plan, &op->arena);
-    result = ph_uses_set(mailboxes, &access, &search.wanted, present | use, &plan, op->err);
-    return result == PH_OK ? ph_db_apply(op->admin->db, &plan, op->err) : result;
+    PH_TRY(ph_uses_set(mailboxes, &access, &search.wanted, present | use, &plan, op->err));
+    return ph_db_apply(op->admin->db, &plan, op->err);
 }
 
 struct holder_search {
@@ -291,16 +289,14 @@ int ph_op_import_folder_use(struct ph_operation *op, const struct ph_mailbox *ma
         result = check_empty(op, &access, &search.holder, &is_free);
     }
     const unsigned present = ph_uses_of(&search.uses, &mailbox->id);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(result);
     /* An empty mailbox also loses the use that it had, so that imported mail does not become trash. */
     const unsigned uses = (is_empty ? present & use : present) | (is_free ? use : 0);
     struct ph_plan plan;
     ph_plan_init(&plan, &op->arena);
-    result =
-        uses == present && !is_free ? PH_OK : ph_uses_set(mailboxes, &access, mailbox, uses, &plan, op->err);
-    return result == PH_OK && plan.count > 0 ? ph_db_apply(op->admin->db, &plan, op->err) : result;
+    PH_TRY(uses == present && !is_free ? PH_OK
+                                       : ph_uses_set(mailboxes, &access, mailbox, uses, &plan, op->err));
+    return plan.count > 0 ? ph_db_apply(op->admin->db, &plan, op->err) : PH_OK;
 }
 
 int ph_op_import_setting(struct ph_operation *op)
@@ -310,12 +306,11 @@ int ph_op_import_setting(struct ph_operation *op)
         ph_operation_run *run;
     } types[] = {{"rule", import_rule}, {"quota", import_quota}, {"dkim", import_dkim}, {"use", import_use}};
     struct ph_bytes type = {0};
-    const int result = ph_op_text(op, "type", &type);
-    for (size_t i = 0; result == PH_OK && i < sizeof types / sizeof types[0]; i++) {
+    PH_TRY(ph_op_text(op, "type", &type));
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         if (ph_bytes_eq(type, ph_bytes_str(types[i].type))) {
             return types[i].run(op);
         }
     }
-    return result == PH_OK ? ph_fail(op->err, PH_EINVALID, "type: expected rule, quota, dkim or use")
-                           : result;
+    return ph_fail(op->err, PH_EINVALID, "type: expected rule, quota, dkim or use");
 }

@@ -11,6 +11,7 @@
 #include "admin/recovery/person.h"
 #include "admin/recovery/recovery.h"
 #include "admin/recovery/revocations.h"
+#include "base/local.h"
 #include "delivery/expand/queued_names.h"
 #include "jmap/account/submission_track.h"
 #include "mailbox/acl/acl.h"
@@ -36,21 +37,20 @@ static int read_content(struct ph_operation *op, struct ph_bytes *out_content)
 
 static int write_content(struct ph_operation *op, struct ph_bytes content)
 {
-    int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < content.len; at += PIECE_BYTES) {
-        result =
-            op->sink->octets(op->sink->ctx, ph_bytes_first(ph_bytes_from(content, at), PIECE_BYTES), op->err);
+    for (size_t at = 0; at < content.len; at += PIECE_BYTES) {
+        PH_TRY(op->sink->octets(op->sink->ctx, ph_bytes_first(ph_bytes_from(content, at), PIECE_BYTES),
+                                op->err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int begin(struct ph_operation *op, const struct ph_migration_store *store)
 {
     struct ph_bytes source = {0};
-    int result = ph_op_text(op, "source", &source);
-    result = result == PH_OK ? ph_baseline_read(store->db, source, op->sink->octets, op->sink->ctx, op->err)
-                             : result;
-    if (result == PH_OK && ph_baseline_is_of_restore(store->db, source)) {
+    PH_TRY(ph_op_text(op, "source", &source));
+    PH_TRY(ph_baseline_read(store->db, source, op->sink->octets, op->sink->ctx, op->err));
+    int result = PH_OK;
+    if (ph_baseline_is_of_restore(store->db, source)) {
         uint64_t restored_us = 0;
         result = ph_revocations_recorded_us(store->db, &restored_us, op->err);
         json_object_set_new(op->result, "restore", json_sprintf("%llu", (unsigned long long)restored_us));
@@ -67,22 +67,22 @@ static int add_domain(struct ph_operation *op, const struct ph_migration_store *
     (void)store;
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes name = {0};
-    int result = ph_op_text(op, "name", &name);
-    if (result != PH_OK || ph_domain_tenure_start_us(accounts, name) != 0) {
-        return result;
+    PH_TRY(ph_op_text(op, "name", &name));
+    if (ph_domain_tenure_start_us(accounts, name) != 0) {
+        return PH_OK;
     }
-    result = ph_domain_check(accounts, name, op->err);
+    const int result = ph_domain_check(accounts, name, op->err);
     return result == PH_ENOTFOUND ? ph_domain_add(accounts, name, op->err) : result;
 }
 
 /* Sets the result's "user" if PERSON has an account here. */
 static int offer(struct ph_operation *op, const struct ph_person *person, struct ph_person_match *out_match)
 {
-    const int result = ph_person_find(op->admin, person, &op->arena, out_match, op->err);
-    if (result == PH_OK && out_match->user.len > 0) {
+    PH_TRY(ph_person_find(op->admin, person, &op->arena, out_match, op->err));
+    if (out_match->user.len > 0) {
         json_object_set_new(op->result, "user", ph_op_string(out_match->user));
     }
-    return result;
+    return PH_OK;
 }
 
 static int offer_key(struct ph_operation *op, struct ph_bytes key)
@@ -101,8 +101,8 @@ static int offer_chosen(struct ph_operation *op, struct ph_bytes key)
     struct ph_task_progress row = {PH_BYTES(""), PH_BYTES("")};
     struct ph_bytes user = {0};
     const bool is_given = json_object_get(op->request->arguments, "user") != NULL;
-    int result = is_given ? ph_op_user(op, &user)
-                          : ph_store_task_progress_get(op->admin->db, name, &op->arena, &row, op->err);
+    const int result = is_given ? ph_op_user(op, &user)
+                                : ph_store_task_progress_get(op->admin->db, name, &op->arena, &row, op->err);
     if (result != PH_OK) {
         return result == PH_ENOTFOUND && !is_given ? PH_OK : result;
     }
@@ -111,9 +111,9 @@ static int offer_chosen(struct ph_operation *op, struct ph_bytes key)
         row.position = ph_identity_key(ph_accounts_states(op->admin->accounts), user, &op->arena);
         ph_plan_init(&plan, &op->arena);
         ph_store_task_progress_put(&plan, name, &row, (int64_t)(ph_real_us(op->admin->clock) / 1000));
-        result = ph_op_flag(op, "dry-run") ? PH_OK : ph_db_apply(op->admin->db, &plan, op->err);
+        PH_TRY(ph_op_flag(op, "dry-run") ? PH_OK : ph_db_apply(op->admin->db, &plan, op->err));
     }
-    return result == PH_OK ? offer_key(op, row.position) : result;
+    return offer_key(op, row.position);
 }
 
 /* The old store added the account after the last copy, and this one added USER. They may be two people, so from level 3 the operator
@@ -125,12 +125,12 @@ static int refuse_namesake(struct ph_operation *op, struct ph_person_match *matc
     if (added == NULL || match->user.len == 0 || op->admin->compatibility_level < 3) {
         return PH_OK;
     }
-    const int result = ph_store_user_get(op->admin->db, match->user, &op->arena, &row, op->err);
-    if (result == PH_OK && ph_person_password_mark(&row) != json_integer_value(added)) {
+    PH_TRY(ph_store_user_get(op->admin->db, match->user, &op->arena, &row, op->err));
+    if (ph_person_password_mark(&row) != json_integer_value(added)) {
         json_object_del(op->result, "user");
         match->verdict = PH_VERDICT_ANOTHERS;
     }
-    return result;
+    return PH_OK;
 }
 
 static int find_account(struct ph_operation *op, const struct ph_migration_store *store)
@@ -138,18 +138,18 @@ static int find_account(struct ph_operation *op, const struct ph_migration_store
     (void)store;
     struct ph_person person = {0};
     struct ph_person_match match = {0};
-    int result = ph_op_text(op, "key", &person.key);
-    result = result == PH_OK ? ph_op_text(op, "name", &person.name) : result;
-    result = result == PH_OK ? ph_op_text_or(op, "entry", PH_BYTES(""), &person.entry) : result;
-    result = result == PH_OK ? offer(op, &person, &match) : result;
-    result = result == PH_OK ? refuse_namesake(op, &match) : result;
-    result = result == PH_OK ? offer_chosen(op, person.key) : result;
-    if (result == PH_OK && json_object_get(op->result, "user") == NULL) {
+    PH_TRY(ph_op_text(op, "key", &person.key));
+    PH_TRY(ph_op_text(op, "name", &person.name));
+    PH_TRY(ph_op_text_or(op, "entry", PH_BYTES(""), &person.entry));
+    PH_TRY(offer(op, &person, &match));
+    PH_TRY(refuse_namesake(op, &match));
+    PH_TRY(offer_chosen(op, person.key));
+    if (json_object_get(op->result, "user") == NULL) {
         json_object_set_new(op->result, "removed", json_boolean(match.is_removed));
         json_object_set_new(op->result, "new",
                             json_boolean(!match.is_removed && match.verdict == PH_VERDICT_MISSING));
     }
-    return result;
+    return PH_OK;
 }
 
 static int find_holder(struct ph_operation *op, const struct ph_migration_store *store)
@@ -211,38 +211,31 @@ static int deny(struct ph_operation *op, const struct ph_migration_store *store)
     struct ph_bytes name = {0};
     struct ph_uuid mailbox;
     struct ph_plan plan;
-    int result = ph_op_id(op, json_object_get(op->request->arguments, "id"), &mailbox);
-    result = result == PH_OK ? ph_op_user_name(op, "name", &name) : result;
-    result = result == PH_OK ? ph_op_text(op, "rights", &row.rights) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_id(op, json_object_get(op->request->arguments, "id"), &mailbox));
+    PH_TRY(ph_op_user_name(op, "name", &name));
+    PH_TRY(ph_op_text(op, "rights", &row.rights));
     row.identifier = ph_bytes_str(ph_arena_printf(&op->arena, "-%s", ph_arena_strdup(&op->arena, name)));
     ph_plan_init(&plan, &op->arena);
     ph_store_acl_put(&plan, &mailbox, &row, (struct ph_bytes){0});
-    result = ph_db_apply(store->db, &plan, op->err);
+    const int result = ph_db_apply(store->db, &plan, op->err);
     return result == PH_ECONFLICT ? PH_OK : result;
 }
 
 static int read_table(struct ph_operation *op, const struct ph_migration_store *store)
 {
-    struct ph_buf rows = PH_BUF(SIZE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf rows = PH_BUF(SIZE_MAX);
     struct ph_bytes table = {0};
-    int result = ph_op_text(op, "table", &table);
-    result = result == PH_OK ? ph_baseline_read_table(store, table, &rows, op->err) : result;
-    result = result == PH_OK ? write_content(op, ph_buf_view(&rows)) : result;
-    ph_buf_wipe(&rows);
-    return result;
+    PH_TRY(ph_op_text(op, "table", &table));
+    PH_TRY(ph_baseline_read_table(store, table, &rows, op->err));
+    return write_content(op, ph_buf_view(&rows));
 }
 
 static int list_access(struct ph_operation *op, const struct ph_migration_store *store)
 {
     (void)store;
-    struct ph_buf rows = PH_BUF(SIZE_MAX);
-    int result = ph_lost_access_rows(op->admin, &rows, op->err);
-    result = result == PH_OK ? write_content(op, ph_buf_view(&rows)) : result;
-    ph_buf_fini(&rows);
-    return result;
+    PH_LOCAL_BUF(rows, SIZE_MAX);
+    PH_TRY(ph_lost_access_rows(op->admin, &rows, op->err));
+    return write_content(op, ph_buf_view(&rows));
 }
 
 static int list_queued(struct ph_operation *op, const struct ph_migration_store *store)
@@ -281,15 +274,14 @@ static int add_events(struct ph_operation *op, const struct ph_queue_message *me
     const struct ph_submission_store submissions = {op->admin->db, ph_mailboxes_ids(op->admin->mailboxes)};
     struct ph_uuid id;
     struct ph_bytes user;
-    int result = PH_OK;
     if (!ph_submission_of(message, &id) || !ph_queued_user(op->admin->accounts, message, &op->arena, &user)) {
         return PH_OK;
     }
-    for (size_t i = 0; result == PH_OK && i < json_array_size(events); i++) {
-        result = ph_submission_append(&submissions, user, &id, json_incref(json_array_get(events, i)), NULL,
-                                      op->err);
+    for (size_t i = 0; i < json_array_size(events); i++) {
+        PH_TRY(ph_submission_append(&submissions, user, &id, json_incref(json_array_get(events, i)), NULL,
+                                    op->err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int add_queued(struct ph_operation *op, const struct ph_migration_store *store)
@@ -313,8 +305,8 @@ static int add_queued(struct ph_operation *op, const struct ph_migration_store *
 static int note_keys(struct ph_operation *op, const struct ph_migration_store *store)
 {
     struct ph_bytes keys = {0};
-    const int result = read_content(op, &keys);
-    return result == PH_OK ? ph_baseline_add(store->db, keys, op->err) : result;
+    PH_TRY(read_content(op, &keys));
+    return ph_baseline_add(store->db, keys, op->err);
 }
 
 int ph_op_mirror_recover(struct ph_operation *op)
@@ -331,14 +323,12 @@ int ph_op_mirror_recover(struct ph_operation *op)
     };
     const struct ph_migration_store store = ph_admin_migration_store(op->admin, &op->arena);
     struct ph_bytes name = {0};
-    const int result = ph_op_text(op, "step", &name);
-    for (size_t i = 0; result == PH_OK && i < sizeof steps / sizeof steps[0]; i++) {
+    PH_TRY(ph_op_text(op, "step", &name));
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         if (ph_bytes_eq(name, ph_bytes_str(steps[i].name)) &&
             !(steps[i].writes && ph_op_flag(op, "dry-run"))) {
             return steps[i].run(op, &store);
         }
     }
-    return result != PH_OK ? result
-                           : ph_fail(op->err, PH_EINVALID,
-                                     "unknown step: the server and the command must be the same version");
+    return ph_fail(op->err, PH_EINVALID, "unknown step: the server and the command must be the same version");
 }

@@ -7,6 +7,7 @@
 #include "admin/core/time_range.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
+#include "base/local.h"
 #include "delivery/expand/recipient.h"
 #include "mailauth/feedback/message.h"
 #include "mailauth/feedback/totals.h"
@@ -151,25 +152,23 @@ static int read_by_index(struct search *search)
 
 static int read_by_listing(struct search *search, const struct ph_mailbox *mailbox)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_roll roll = {0};
     struct ph_uuid ids[BATCH];
     size_t count = 0;
-    int result = ph_rolls_read(search->op->admin->mailboxes, &search->access, mailbox, 1, &arena, &roll,
-                               search->op->err);
-    for (size_t i = roll.count; result == PH_OK && i > 0; i--) {
+    PH_TRY(ph_rolls_read(search->op->admin->mailboxes, &search->access, mailbox, 1, &arena, &roll,
+                         search->op->err));
+    for (size_t i = roll.count; i > 0; i--) {
         const struct ph_roll_message *message = &roll.list[i - 1];
         if (is_in_period(search, message->internal_date_ms)) {
             ids[count++] = message->id;
         }
         if (count == BATCH || (count > 0 && i == 1)) {
-            result = read_batch(search, ids, count, NULL);
+            PH_TRY(read_batch(search, ids, count, NULL));
             count = 0;
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 static int add_mailbox(const struct ph_mailbox *mailbox, void *ctx)
@@ -189,32 +188,27 @@ static int find_mailboxes(struct search *search, struct ph_bytes user)
     struct ph_bytes name = {0};
     struct ph_mailbox mailbox;
     search->mailboxes.count = 0;
-    int result = ph_op_mailbox_name(op, "mailbox", "", &name);
-    if (result == PH_OK && name.len == 0) {
+    PH_TRY(ph_op_mailbox_name(op, "mailbox", "", &name));
+    if (name.len == 0) {
         return ph_mailbox_list(op->admin->mailboxes, &search->access, user, add_mailbox, search, op->err);
     }
-    if (result == PH_OK) {
-        result =
-            ph_mailbox_open(op->admin->mailboxes, &search->access, user, name, &op->arena, &mailbox, op->err);
-    }
-    return result == PH_OK ? add_mailbox(&mailbox, search) : result;
+    PH_TRY(ph_mailbox_open(op->admin->mailboxes, &search->access, user, name, &op->arena, &mailbox, op->err));
+    return add_mailbox(&mailbox, search);
 }
 
 static int read_user(struct search *search, struct ph_bytes user)
 {
     bool has_index = false;
-    int result = find_mailboxes(search, user);
-    if (result == PH_OK) {
-        result = ph_email_index_open(search->op->admin->mailboxes, &search->access, search->mailboxes.items,
-                                     search->mailboxes.count, &has_index, search->op->err);
-    }
-    if (result == PH_OK && has_index) {
+    PH_TRY(find_mailboxes(search, user));
+    PH_TRY(ph_email_index_open(search->op->admin->mailboxes, &search->access, search->mailboxes.items,
+                               search->mailboxes.count, &has_index, search->op->err));
+    if (has_index) {
         return read_by_index(search);
     }
-    for (size_t i = 0; result == PH_OK && i < search->mailboxes.count; i++) {
-        result = read_by_listing(search, &search->mailboxes.items[i]);
+    for (size_t i = 0; i < search->mailboxes.count; i++) {
+        PH_TRY(read_by_listing(search, &search->mailboxes.items[i]));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Arguments ---- */

@@ -12,6 +12,7 @@
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/mail/search_match.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "mailbox/deleter/deleter.h"
 #include "mailbox/fts/text_index.h"
 #include "mailbox/hidden.h"
@@ -37,17 +38,13 @@ static int list_accounts(struct ph_operation *op)
 {
     struct ph_bytes name = PH_BYTES("");
     if (json_object_get(op->request->arguments, "user") != NULL) {
-        int result = ph_op_user_name(op, "user", &name);
-        result = result == PH_OK ? ph_op_check_same_user(op, name) : result;
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_op_user_name(op, "user", &name));
+        PH_TRY(ph_op_check_same_user(op, name));
         ph_op_warn_of_earlier_holders(op, name);
         return put_user(name, op);
     }
-    const int result =
-        json_object_get(op->request->arguments, "domain") != NULL ? ph_op_domain(op, &name) : PH_OK;
-    return result == PH_OK ? ph_user_list(op->admin->accounts, name, put_user, op, op->err) : result;
+    PH_TRY(json_object_get(op->request->arguments, "domain") != NULL ? ph_op_domain(op, &name) : PH_OK);
+    return ph_user_list(op->admin->accounts, name, put_user, op, op->err);
 }
 
 static int check_deletion(const struct ph_operation *op)
@@ -74,11 +71,8 @@ static void warn_of_pattern(struct ph_operation *op, const char *key, struct ph_
 int ph_op_search(struct ph_operation *op)
 {
     struct ph_search_criteria criteria;
-    int result = ph_search_criteria_read(op, &criteria);
-    result = result == PH_OK && ph_op_flag(op, "delete") ? check_deletion(op) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_search_criteria_read(op, &criteria));
+    PH_TRY(ph_op_flag(op, "delete") ? check_deletion(op) : PH_OK);
     warn_of_pattern(op, "from", criteria.from);
     warn_of_pattern(op, "to", criteria.to);
     if (criteria.range.since_us > 0) {

@@ -7,6 +7,7 @@
 
 #include "admin/operations/accounts/address_pattern.h"
 #include "admin/operations/mail/search_journal.h"
+#include "base/local.h"
 #include "base/quantity.h"
 #include "base/text/spelling.h"
 #include "base/utf8.h"
@@ -38,11 +39,10 @@ static int check_values(struct ph_operation *op)
 static int read_folded(struct ph_operation *op, const char *key, struct ph_bytes *out_folded)
 {
     struct ph_bytes given = {0};
-    struct ph_buf folded = PH_BUF(FOLDED_BYTES_MAX);
+    PH_LOCAL_BUF(folded, FOLDED_BYTES_MAX);
     const int result = ph_op_text_or(op, key, PH_BYTES(""), &given);
     ph_search_needle(given, &folded);
     *out_folded = ph_arena_bytes(&op->arena, ph_buf_view(&folded));
-    ph_buf_fini(&folded);
     return result == PH_OK && ph_search_needle_is_invisible(*out_folded)
                ? ph_fail(op->err, PH_EINVALID, "%s: expected a text with visible characters", key)
                : result;
@@ -51,23 +51,23 @@ static int read_folded(struct ph_operation *op, const char *key, struct ph_bytes
 /* A name or "<>" would match no header field, and the search would wrongly report that there is no such mail. */
 static int read_address(struct ph_operation *op, const char *key, struct ph_bytes *out_pattern)
 {
-    const int result = ph_op_address_pattern(op, key, out_pattern);
-    for (size_t i = 0; result == PH_OK && i < out_pattern->len; i++) {
+    PH_TRY(ph_op_address_pattern(op, key, out_pattern));
+    for (size_t i = 0; i < out_pattern->len; i++) {
         if (out_pattern->ptr[i] <= ' ' || strchr("<>,", out_pattern->ptr[i]) != NULL) {
             return ph_fail(op->err, PH_EINVALID, "%s: expected one address or domain; use text for a name",
                            key);
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* Leaves *OUT_BYTES as it is if KEY is not given. */
 static int read_size(struct ph_operation *op, const char *key, uint64_t min, uint64_t *out_bytes)
 {
     struct ph_bytes text = {0};
-    const int result = ph_op_text_or(op, key, PH_BYTES(""), &text);
-    if (result != PH_OK || text.len == 0) {
-        return result;
+    PH_TRY(ph_op_text_or(op, key, PH_BYTES(""), &text));
+    if (text.len == 0) {
+        return PH_OK;
     }
     return ph_quantity_parse(text, "bytes", out_bytes) == PH_QUANTITY_OK && *out_bytes >= min &&
                    *out_bytes <= INT64_MAX
@@ -87,27 +87,27 @@ static int read_sizes(struct ph_operation *op, struct ph_search_criteria *criter
 
 int ph_search_read_mailbox(struct ph_operation *op, struct ph_bytes *out_name)
 {
-    const int result = ph_op_mailbox_name(op, "mailbox", "", out_name);
-    return result == PH_OK && json_object_get(op->request->arguments, "mailbox") != NULL
+    PH_TRY(ph_op_mailbox_name(op, "mailbox", "", out_name));
+    return json_object_get(op->request->arguments, "mailbox") != NULL
                ? ph_mailbox_name_canonical(*out_name, &op->arena, out_name, op->err)
-               : result;
+               : PH_OK;
 }
 
 int ph_search_criteria_read(struct ph_operation *op, struct ph_search_criteria *out_criteria)
 {
     *out_criteria = (struct ph_search_criteria){0};
-    int result = check_values(op);
-    result = result == PH_OK ? ph_op_message_id_field(op, &out_criteria->message_id) : result;
-    result = result == PH_OK ? read_address(op, "from", &out_criteria->from) : result;
-    result = result == PH_OK ? read_address(op, "to", &out_criteria->to) : result;
-    result = result == PH_OK ? read_folded(op, "subject", &out_criteria->subject) : result;
-    result = result == PH_OK ? read_folded(op, "text", &out_criteria->text) : result;
-    result = result == PH_OK ? read_sizes(op, out_criteria) : result;
-    result = result == PH_OK ? ph_search_read_mailbox(op, &out_criteria->mailbox) : result;
-    result = result == PH_OK ? ph_op_time_range(op, &out_criteria->range) : result;
-    return result == PH_OK && out_criteria->range.since_us >= out_criteria->range.until_us
+    PH_TRY(check_values(op));
+    PH_TRY(ph_op_message_id_field(op, &out_criteria->message_id));
+    PH_TRY(read_address(op, "from", &out_criteria->from));
+    PH_TRY(read_address(op, "to", &out_criteria->to));
+    PH_TRY(read_folded(op, "subject", &out_criteria->subject));
+    PH_TRY(read_folded(op, "text", &out_criteria->text));
+    PH_TRY(read_sizes(op, out_criteria));
+    PH_TRY(ph_search_read_mailbox(op, &out_criteria->mailbox));
+    PH_TRY(ph_op_time_range(op, &out_criteria->range));
+    return out_criteria->range.since_us >= out_criteria->range.until_us
                ? ph_fail(op->err, PH_EINVALID, "since: expected a time before that of until")
-               : result;
+               : PH_OK;
 }
 
 enum ph_mail_scan_depth ph_search_depth(const struct ph_search_criteria *criteria)
@@ -158,10 +158,9 @@ static struct ph_bytes message_id_of(struct ph_bytes fields)
 /* NAMES are the fields to search, separated by spaces. */
 static bool has_address(struct ph_bytes fields, struct ph_bytes names, struct ph_bytes pattern)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_header_field field;
     bool is_found = false;
-    ph_arena_init(&arena, 0);
     while (!is_found && ph_header_next(&fields, &field)) {
         struct ph_mime_address_reader reader = ph_mime_addresses(field.value);
         struct ph_mime_address address;
@@ -174,7 +173,6 @@ static bool has_address(struct ph_bytes fields, struct ph_bytes names, struct ph
             }
         }
     }
-    ph_arena_fini(&arena);
     return is_found;
 }
 
@@ -230,7 +228,7 @@ static int text_matches(struct ph_bytes text, struct ph_mail_scan *scan, bool *o
 /* Returns the start of TEXT as a JSON string, with U+FFFD for NUL and for bytes that are not UTF-8. */
 static json_t *string_of(struct ph_bytes text)
 {
-    struct ph_buf clean = PH_BUF(2 * (size_t)VALUE_BYTES_MAX);
+    PH_LOCAL_BUF(clean, 2 * (size_t)VALUE_BYTES_MAX);
     while (text.len > 0 && clean.len < VALUE_BYTES_MAX) {
         struct ph_bytes rest = text;
         uint32_t code = 0;
@@ -239,21 +237,17 @@ static json_t *string_of(struct ph_bytes text)
         ph_buf_bytes(&clean, is_valid ? ph_bytes_first(text, len) : PH_BYTES("\xEF\xBF\xBD"));
         text = ph_bytes_from(text, len);
     }
-    json_t *string = ph_op_string(ph_buf_view(&clean));
-    ph_buf_fini(&clean);
-    return string;
+    return ph_op_string(ph_buf_view(&clean));
 }
 
 static json_t *field_of(struct ph_bytes fields, const char *name)
 {
     struct ph_bytes value = {0};
-    struct ph_buf decoded = PH_BUF(PH_MESSAGE_TEXT_FIELD_MAX);
+    PH_LOCAL_BUF(decoded, PH_MESSAGE_TEXT_FIELD_MAX);
     if (ph_header_find(fields, ph_bytes_str(name), &value)) {
         ph_encoded_words_decode(value, &decoded);
     }
-    json_t *string = string_of(ph_bytes_trim(ph_buf_view(&decoded)));
-    ph_buf_fini(&decoded);
-    return string;
+    return string_of(ph_bytes_trim(ph_buf_view(&decoded)));
 }
 
 json_t *ph_search_item(const struct ph_operation *op, const struct ph_search_place *place,

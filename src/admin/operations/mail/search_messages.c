@@ -4,6 +4,7 @@
 #include "admin/operations/functions.h"
 #include "admin/operations/mail/search.h"
 #include "admin/operations/mail/search_match.h"
+#include "base/local.h"
 #include "mailbox/hidden.h"
 #include "store/message/state.h"
 
@@ -93,8 +94,8 @@ static int send_content(const struct selection *selection, size_t index, struct 
 {
     struct ph_operation *op = selection->op;
     const struct ph_access access = ph_op_access(op);
-    struct ph_message_reader reader = {0};
-    struct ph_buf piece = PH_BUF((size_t)4 * READ_BYTES);
+    PH_LOCAL(ph_message_close) struct ph_message_reader reader = {0};
+    PH_LOCAL_BUF(piece, (size_t)4 * READ_BYTES);
     int result = PH_OK;
     int read = !selection->has_mailbox
                    ? ph_fail(out_failure, PH_ENOTFOUND, "the mailbox no longer exists")
@@ -108,25 +109,20 @@ static int send_content(const struct selection *selection, size_t index, struct 
         }
     }
     out_failure->code = read;
-    ph_buf_fini(&piece);
-    ph_message_close(&reader);
     return result;
 }
 
 static int export(struct selection *selection)
 {
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < selection->count; i++) {
+    for (size_t i = 0; i < selection->count; i++) {
         struct ph_error failure = {0};
-        result = put_item(selection, i, "begin", json_true());
-        result = result == PH_OK ? send_content(selection, i, &failure) : result;
-        if (result == PH_OK) {
-            result = failure.code == PH_OK
-                         ? put_item(selection, i, "end", json_true())
-                         : put_item(selection, i, "error", ph_op_string(ph_bytes_str(failure.text)));
-        }
+        PH_TRY(put_item(selection, i, "begin", json_true()));
+        PH_TRY(send_content(selection, i, &failure));
+        PH_TRY(failure.code == PH_OK
+                   ? put_item(selection, i, "end", json_true())
+                   : put_item(selection, i, "error", ph_op_string(ph_bytes_str(failure.text))));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_search_export(struct ph_operation *op)
@@ -148,11 +144,8 @@ static int expunge(const struct selection *selection, bool were_listed,
         return PH_OK;
     }
     struct ph_message_state states[PH_SEARCH_BATCH_MAX];
-    int result = ph_store_message_state_get(op->admin->db, &mailbox->id, selection->ids, selection->count,
-                                            &op->arena, states, op->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_store_message_state_get(op->admin->db, &mailbox->id, selection->ids, selection->count,
+                                      &op->arena, states, op->err));
     struct ph_uuid ids[PH_SEARCH_BATCH_MAX];
     size_t count = 0;
     for (size_t i = 0; i < selection->count; i++) {
@@ -166,6 +159,7 @@ static int expunge(const struct selection *selection, bool were_listed,
     struct ph_plan plan;
     size_t found = 0;
     ph_plan_init(&plan, &op->arena);
+    int result = PH_OK;
     if (selection->place.is_vault) {
         result = ph_holds_check_free(op->admin->accounts, selection->place.user, op->err);
     }
@@ -191,16 +185,15 @@ static int expunge(const struct selection *selection, bool were_listed,
 static int delete_everywhere(struct selection *selection)
 {
     const char *outcomes[PH_SEARCH_BATCH_MAX] = {0};
-    int result = expunge(selection, true, outcomes);
-    if (result == PH_OK && !selection->place.is_vault) {
-        result = open_place(selection, true);
-        result = result == PH_OK ? expunge(selection, false, outcomes) : result;
+    PH_TRY(expunge(selection, true, outcomes));
+    if (!selection->place.is_vault) {
+        PH_TRY(open_place(selection, true));
+        PH_TRY(expunge(selection, false, outcomes));
     }
-    for (size_t i = 0; result == PH_OK && i < selection->count; i++) {
-        result =
-            put_item(selection, i, "outcome", json_string(outcomes[i] == NULL ? "missing" : outcomes[i]));
+    for (size_t i = 0; i < selection->count; i++) {
+        PH_TRY(put_item(selection, i, "outcome", json_string(outcomes[i] == NULL ? "missing" : outcomes[i])));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_search_delete(struct ph_operation *op)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores, reads and activates a user's Sieve scripts. */
 #include "admin/operations/mail/sieve-private.h"
+#include "base/local.h"
 #include "base/text/small_file.h"
 #include "base/utf8.h"
 #include "mailbox/user/scripts.h"
@@ -12,11 +13,10 @@ enum { FILE_BYTES_MAX = 4 * PH_SIEVE_SCRIPT_BYTES_MAX + 4 };
 
 static struct ph_bytes normalize(struct ph_bytes file, struct ph_arena *arena)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     ph_buf_bytes(&text, file);
     ph_text_normalize(&text, PH_TEXT_KEEP_CRLF);
     file = text.len == 0 ? PH_BYTES("") : ph_arena_bytes(arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
     return file;
 }
 
@@ -27,11 +27,9 @@ static int read_file(struct ph_operation *op, uint64_t len, struct ph_bytes *out
         return ph_fail(op->err, PH_ELIMIT, "the script is larger than %d bytes", PH_SIEVE_SCRIPT_BYTES_MAX);
     }
     uint8_t *file = ph_arena_alloc(&op->arena, (size_t)len + 1);
-    int result = len == 0 ? PH_OK : ph_spool_read(op->request->content, 0, file, (size_t)len, op->err);
-    if (result == PH_OK) {
-        *out_text = normalize(ph_bytes_of(file, (size_t)len), &op->arena);
-    }
-    return result;
+    PH_TRY(len == 0 ? PH_OK : ph_spool_read(op->request->content, 0, file, (size_t)len, op->err));
+    *out_text = normalize(ph_bytes_of(file, (size_t)len), &op->arena);
+    return PH_OK;
 }
 
 static uint64_t content_size(const struct ph_operation *op)
@@ -64,17 +62,13 @@ static int take_script(struct ph_operation *op, struct ph_bytes *out_user, struc
                        struct ph_bytes *out_text)
 {
     const struct ph_access access = ph_op_access(op);
-    struct ph_sieve_script *script = NULL;
-    int result = ph_op_user(op, out_user);
-    result = result == PH_OK ? ph_op_text(op, "name", out_name) : result;
-    result = result == PH_OK ? read_file(op, content_size(op), out_text) : result;
-    if (result == PH_OK) {
-        result = ph_scripts_check_space(op->admin->mailboxes, &access, *out_user, *out_name, out_text->len,
-                                        op->err);
-    }
-    result = result == PH_OK ? compile(op, *out_name, *out_text, &script) : result;
-    ph_sieve_script_unref(&script);
-    return result;
+    PH_LOCAL(ph_sieve_script_unref) struct ph_sieve_script *script = NULL;
+    PH_TRY(ph_op_user(op, out_user));
+    PH_TRY(ph_op_text(op, "name", out_name));
+    PH_TRY(read_file(op, content_size(op), out_text));
+    PH_TRY(
+        ph_scripts_check_space(op->admin->mailboxes, &access, *out_user, *out_name, out_text->len, op->err));
+    return compile(op, *out_name, *out_text, &script);
 }
 
 /* ---- Stored scripts ---- */
@@ -95,11 +89,8 @@ static int find_script(struct ph_operation *op, struct ph_bytes user, struct ph_
 {
     struct ph_script_list list;
     struct ph_bytes name;
-    int result = ph_op_text_or(op, "name", (struct ph_bytes){NULL, 0}, &name);
-    result = result == PH_OK ? list_scripts(op, user, &list) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_text_or(op, "name", (struct ph_bytes){NULL, 0}, &name));
+    PH_TRY(list_scripts(op, user, &list));
     const struct ph_script_info *info =
         name.ptr == NULL ? ph_script_list_active(&list) : ph_script_list_find(&list, name);
     if (info != NULL) {
@@ -119,10 +110,8 @@ static int read_script(struct ph_operation *op, struct ph_bytes user, struct ph_
                        struct ph_bytes *out_text)
 {
     const struct ph_access access = ph_op_access(op);
-    int result = find_script(op, user, out_info);
-    return result == PH_OK ? ph_scripts_get(op->admin->mailboxes, &access, user, out_info->name, &op->arena,
-                                            out_text, op->err)
-                           : result;
+    PH_TRY(find_script(op, user, out_info));
+    return ph_scripts_get(op->admin->mailboxes, &access, user, out_info->name, &op->arena, out_text, op->err);
 }
 
 static json_t *describe(const struct ph_script_info *info)
@@ -190,9 +179,9 @@ int ph_op_sieve_put(struct ph_operation *op)
     struct ph_bytes user = {0};
     struct ph_bytes name = {0};
     struct ph_bytes text = {0};
-    int result = take_script(op, &user, &name, &text);
-    result = result == PH_OK ? check_encoding(op, name, text) : result;
-    return result == PH_OK ? store(op, user, name, text, has_flag(op, "activate")) : result;
+    PH_TRY(take_script(op, &user, &name, &text));
+    PH_TRY(check_encoding(op, name, text));
+    return store(op, user, name, text, has_flag(op, "activate"));
 }
 
 /* Stores a script of another server. Without "replace", neither an existing script nor the choice of the active one changes. */
@@ -207,10 +196,8 @@ int ph_op_import_script(struct ph_operation *op)
         /* An import takes PH_ELIMIT for a fault of the store, and would stop for all users. */
         return ph_fail(op->err, PH_EINVALID, "%s", op->err->text);
     }
-    result = result == PH_OK ? list_scripts(op, user, &list) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(result);
+    PH_TRY(list_scripts(op, user, &list));
     const bool replaces = has_flag(op, "replace");
     struct ph_script_info ours = {0};
     struct ph_bytes our_text = {0};
@@ -235,42 +222,39 @@ int ph_op_sieve_get(struct ph_operation *op)
     struct ph_script_info info;
     struct ph_bytes user;
     struct ph_bytes text;
-    int result = ph_op_user(op, &user);
-    result = result == PH_OK ? read_script(op, user, &info, &text) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_user(op, &user));
+    PH_TRY(read_script(op, user, &info, &text));
     json_object_update_new(op->result, describe(&info));
     if (has_flag(op, "inline")) {
         json_object_set_new(op->result, "script", ph_op_string(text));
         return PH_OK;
     }
     enum { PIECE_BYTES = 32768 };
-    for (; result == PH_OK && text.len > 0; text = ph_bytes_from(text, PIECE_BYTES)) {
-        result = op->sink->octets(op->sink->ctx, ph_bytes_first(text, PIECE_BYTES), op->err);
+    for (; text.len > 0; text = ph_bytes_from(text, PIECE_BYTES)) {
+        PH_TRY(op->sink->octets(op->sink->ctx, ph_bytes_first(text, PIECE_BYTES), op->err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_sieve_list(struct ph_operation *op)
 {
     struct ph_script_list list = {0};
     struct ph_bytes user;
-    int result = ph_op_user(op, &user);
-    result = result == PH_OK ? list_scripts(op, user, &list) : result;
-    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
-        result = ph_op_item(op, describe(&list.items[i]));
+    PH_TRY(ph_op_user(op, &user));
+    PH_TRY(list_scripts(op, user, &list));
+    for (size_t i = 0; i < list.count; i++) {
+        PH_TRY(ph_op_item(op, describe(&list.items[i])));
     }
-    return result;
+    return PH_OK;
 }
 
 /* Finds the script that the required argument "name" names. */
 static int find_named(struct ph_operation *op, struct ph_bytes *out_user, struct ph_script_info *out_info)
 {
     struct ph_bytes name;
-    int result = ph_op_user(op, out_user);
-    result = result == PH_OK ? ph_op_text(op, "name", &name) : result;
-    return result == PH_OK ? find_script(op, *out_user, out_info) : result;
+    PH_TRY(ph_op_user(op, out_user));
+    PH_TRY(ph_op_text(op, "name", &name));
+    return find_script(op, *out_user, out_info);
 }
 
 int ph_op_sieve_activate(struct ph_operation *op)
@@ -278,18 +262,16 @@ int ph_op_sieve_activate(struct ph_operation *op)
     const struct ph_access access = ph_op_access(op);
     struct ph_script_info info;
     struct ph_bytes user;
-    int result = find_named(op, &user, &info);
-    return result == PH_OK ? ph_scripts_activate(op->admin->mailboxes, &access, user, info.name, op->err)
-                           : result;
+    PH_TRY(find_named(op, &user, &info));
+    return ph_scripts_activate(op->admin->mailboxes, &access, user, info.name, op->err);
 }
 
 int ph_op_sieve_deactivate(struct ph_operation *op)
 {
     const struct ph_access access = ph_op_access(op);
     struct ph_bytes user;
-    int result = ph_op_user(op, &user);
-    return result == PH_OK ? ph_scripts_activate(op->admin->mailboxes, &access, user, PH_BYTES(""), op->err)
-                           : result;
+    PH_TRY(ph_op_user(op, &user));
+    return ph_scripts_activate(op->admin->mailboxes, &access, user, PH_BYTES(""), op->err);
 }
 
 int ph_op_sieve_delete(struct ph_operation *op)
@@ -297,12 +279,11 @@ int ph_op_sieve_delete(struct ph_operation *op)
     const struct ph_access access = ph_op_access(op);
     struct ph_script_info info;
     struct ph_bytes user;
-    int result = find_named(op, &user, &info);
-    if (result == PH_OK && info.is_active) {
+    PH_TRY(find_named(op, &user, &info));
+    if (info.is_active) {
         return ph_fail(op->err, PH_ECONFLICT,
                        "the script \"%s\" is active: deactivate it or activate another one first",
                        short_name(op, info.name));
     }
-    return result == PH_OK ? ph_scripts_delete(op->admin->mailboxes, &access, user, info.name, op->err)
-                           : result;
+    return ph_scripts_delete(op->admin->mailboxes, &access, user, info.name, op->err);
 }

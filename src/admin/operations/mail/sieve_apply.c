@@ -5,6 +5,7 @@
  */
 #include "admin/operations/mail/sieve-private.h"
 #include "admin/operations/mail/sieve_changes.h"
+#include "base/local.h"
 #include "mailbox/acl/rights.h"
 #include "store/message/view.h"
 
@@ -48,19 +49,18 @@ static int read_message(struct applying *applying, const struct ph_uuid *id, str
 {
     struct ph_mailboxes *mailboxes = applying->op->admin->mailboxes;
     const struct ph_access access = ph_op_access(applying->op);
-    struct ph_message_reader reader = {0};
+    PH_LOCAL(ph_message_close) struct ph_message_reader reader = {0};
     ph_spool_clear(&applying->file.spool);
     applying->file.header_end = (struct ph_header_end){0};
-    int result = ph_message_open(mailboxes, &access, &applying->changes.source, id, &reader, err);
-    for (bool has_more = true; result == PH_OK && has_more; has_more = applying->piece.len > 0) {
+    PH_TRY(ph_message_open(mailboxes, &access, &applying->changes.source, id, &reader, err));
+    for (bool has_more = true; has_more; has_more = applying->piece.len > 0) {
         ph_buf_clear(&applying->piece);
-        result = ph_message_read(mailboxes, &reader, PIECE_BYTES, &applying->piece, err);
-        if (result == PH_OK && applying->piece.len > 0) {
-            result = ph_op_message_write(&applying->file, ph_buf_view(&applying->piece), err);
+        PH_TRY(ph_message_read(mailboxes, &reader, PIECE_BYTES, &applying->piece, err));
+        if (applying->piece.len > 0) {
+            PH_TRY(ph_op_message_write(&applying->file, ph_buf_view(&applying->piece), err));
         }
     }
-    ph_message_close(&reader);
-    return result;
+    return PH_OK;
 }
 
 /* ---- From actions to changes ---- */
@@ -70,14 +70,13 @@ static int find_target(struct applying *applying, const struct ph_sieve_action *
 {
     struct ph_op_changes *changes = &applying->changes;
     *out_place = (struct ph_folder_place){changes->source.user, changes->source.name, PH_RIGHTS_ALL};
-    const int result =
-        action->kind == PH_SIEVE_KEEP
-            ? PH_OK
-            : ph_filter_find_mailbox(applying->filter, action, &changes->arena, out_place, err);
-    return result == PH_OK && (out_place->rights & PH_RIGHT_INSERT) == 0
+    if (action->kind != PH_SIEVE_KEEP) {
+        PH_TRY(ph_filter_find_mailbox(applying->filter, action, &changes->arena, out_place, err));
+    }
+    return (out_place->rights & PH_RIGHT_INSERT) == 0
                ? ph_fail(err, PH_ENOTFOUND,
                          "filing stored mail into another user's mailbox needs the right i")
-               : result;
+               : PH_OK;
 }
 
 static bool has_all(const struct ph_message_kept *kept, const struct ph_message_kept *wanted)
@@ -159,7 +158,7 @@ static int filter_message(struct applying *applying, const struct stored *stored
     struct ph_error err = {0};
     const size_t index = changes->message_count++;
     changes->ids[index] = stored->id;
-    int result = read_message(applying, &stored->id, &err);
+    const int result = read_message(applying, &stored->id, &err);
     if (result == PH_ENOTFOUND) {
         return PH_OK; /* expunged since the listing */
     }
@@ -170,16 +169,11 @@ static int filter_message(struct applying *applying, const struct stored *stored
     struct ph_filter_message message;
     struct ph_filter_result outcome = {0};
     ph_arena_reset(&applying->arena);
-    result = ph_op_message_describe(&applying->file, &applying->arena, &message, op->err);
+    PH_TRY(ph_op_message_describe(&applying->file, &applying->arena, &message, op->err));
     message.is_stored = true;
     message.is_dry_run = changes->is_dry_run;
-    if (result == PH_OK) {
-        result = ph_filter_run(applying->filter, applying->script.compiled, applying->script.name, &message,
-                               &outcome, op->err);
-    }
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_filter_run(applying->filter, applying->script.compiled, applying->script.name, &message,
+                         &outcome, op->err));
     return outcome.error != NULL ? ph_op_changes_note(changes, index, "error", outcome.error)
                                  : plan_actions(applying, stored, index, &outcome);
 }
@@ -206,23 +200,21 @@ static int filter_all(struct applying *applying)
 {
     struct ph_operation *op = applying->op;
     struct ph_op_changes *changes = &applying->changes;
-    int result = ph_store_message_view(op->admin->db, &changes->source.id, 0, add_stored, applying, op->err);
-    while (result == PH_OK && applying->done < applying->messages.count) {
-        result = filter_message(applying, &applying->messages.items[applying->done++]);
-        if (result == PH_OK && changes->message_count == PH_OP_CHANGES_BATCH) {
-            result = ph_op_changes_flush(changes);
+    PH_TRY(ph_store_message_view(op->admin->db, &changes->source.id, 0, add_stored, applying, op->err));
+    while (applying->done < applying->messages.count) {
+        PH_TRY(filter_message(applying, &applying->messages.items[applying->done++]));
+        if (changes->message_count == PH_OP_CHANGES_BATCH) {
+            PH_TRY(ph_op_changes_flush(changes));
         }
-        if (result == PH_OK && ph_op_is_time_to_tell(op)) {
+        if (ph_op_is_time_to_tell(op)) {
             const struct ph_op_progress progress = progress_of(applying);
-            result = ph_op_went_on(op, &progress);
+            PH_TRY(ph_op_went_on(op, &progress));
         }
     }
-    result = result == PH_OK ? ph_op_changes_flush(changes) : result;
-    if (result == PH_OK) {
-        const struct ph_op_progress progress = progress_of(applying);
-        ph_op_arrived(op, &progress);
-    }
-    return result;
+    PH_TRY(ph_op_changes_flush(changes));
+    const struct ph_op_progress progress = progress_of(applying);
+    ph_op_arrived(op, &progress);
+    return PH_OK;
 }
 
 static int run(struct applying *applying)

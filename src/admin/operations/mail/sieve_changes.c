@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/mail/sieve_changes.h"
 
+#include "base/local.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/separator.h"
@@ -32,14 +33,12 @@ static json_t *flag_names(const struct ph_message_kept *added)
                  {"\\Draft ", PH_FLAG_DRAFT},
                  {"\\Flagged ", PH_FLAG_FLAGGED},
                  {"\\Seen ", PH_FLAG_SEEN}};
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         ph_buf_str(&text, (added->flags & flags[i].flag) != 0 ? flags[i].name : "");
     }
     ph_buf_bytes(&text, added->keywords);
-    json_t *names = ph_op_string(ph_bytes_trim(ph_buf_view(&text)));
-    ph_buf_fini(&text);
-    return names;
+    return ph_op_string(ph_bytes_trim(ph_buf_view(&text)));
 }
 
 static json_t *target_name(const struct ph_op_changes *changes, const struct ph_op_change *change)
@@ -48,15 +47,12 @@ static json_t *target_name(const struct ph_op_changes *changes, const struct ph_
         return change->mailbox.len == 0 ? json_string("")
                                         : ph_op_mailbox_string(changes->op, change->mailbox);
     }
-    struct ph_buf stored = PH_BUF(SIZE_MAX);
-    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(stored, SIZE_MAX);
+    PH_LOCAL_BUF(shown, SIZE_MAX);
     ph_other_users_put(&stored, change->owner, change->mailbox);
     ph_other_users_to_client(ph_buf_view(&stored), ph_mailboxes_separator(changes->op->admin->mailboxes),
                              &shown);
-    json_t *name = ph_op_string(ph_buf_view(&shown));
-    ph_buf_fini(&shown);
-    ph_buf_fini(&stored);
-    return name;
+    return ph_op_string(ph_buf_view(&shown));
 }
 
 static int list_item(const struct ph_op_changes *changes, size_t message, const char *action,
@@ -104,14 +100,12 @@ static int transfer(struct ph_op_changes *changes, const struct group *group, st
     struct ph_mailbox target;
     size_t count = 0;
     /* The target may have been deleted since the script ran. */
-    int result = ph_mailbox_open(changes->op->admin->mailboxes, &access, owner, group->change->mailbox,
-                                 &changes->arena, &target, err);
-    if (result == PH_OK) {
-        result = (group->change->kind == PH_OP_CHANGE_MOVE ? ph_message_move : ph_message_copy)(
-            changes->op->admin->mailboxes, &access, &changes->source, group->ids, group->count, &target,
-            &count, err);
-    }
-    return result == PH_OK ? add_flags(changes, group, &target, err) : result;
+    PH_TRY(ph_mailbox_open(changes->op->admin->mailboxes, &access, owner, group->change->mailbox,
+                           &changes->arena, &target, err));
+    PH_TRY((group->change->kind == PH_OP_CHANGE_MOVE ? ph_message_move : ph_message_copy)(
+        changes->op->admin->mailboxes, &access, &changes->source, group->ids, group->count, &target, &count,
+        err));
+    return add_flags(changes, group, &target, err);
 }
 
 static int discard(struct ph_op_changes *changes, const struct group *group, struct ph_error *err)
@@ -121,9 +115,9 @@ static int discard(struct ph_op_changes *changes, const struct group *group, str
     struct ph_plan plan;
     size_t found = 0;
     ph_plan_init(&plan, &changes->arena);
-    int result = ph_message_expunge(admin->mailboxes, &access, &changes->source, group->ids, group->count,
-                                    &plan, &found, err);
-    return result == PH_OK ? ph_db_apply(admin->db, &plan, err) : result;
+    PH_TRY(ph_message_expunge(admin->mailboxes, &access, &changes->source, group->ids, group->count, &plan,
+                              &found, err));
+    return ph_db_apply(admin->db, &plan, err);
 }
 
 static int execute(struct ph_op_changes *changes, const struct group *group, struct ph_error *err)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `sieve test`: runs a script on one message and reports its steps and actions. */
 #include "admin/operations/mail/sieve-private.h"
+#include "base/local.h"
 #include "delivery/trace.h"
 #include "mime/address.h"
 
@@ -69,26 +70,23 @@ int ph_op_message_describe(struct ph_op_message *message, struct ph_arena *arena
     const struct ph_bytes header = ph_bytes_of(copy, len);
     *out_message = (struct ph_filter_message){
         .spool = &message->spool, .header_bytes = len, .header = header, .sender = PH_BYTES("")};
-    int result = len == 0 ? PH_OK : ph_spool_read(&message->spool, 0, copy, len, err);
-    if (result == PH_OK) {
-        (void)(find_address(header, "Return-Path", arena, &out_message->sender) ||
-               find_address(header, "Sender", arena, &out_message->sender) ||
-               find_address(header, "From", arena, &out_message->sender));
-        (void)find_address(header, "Delivered-To", arena, &out_message->recipient);
-        find_original_recipients(header, arena, out_message);
-    }
-    return result;
+    PH_TRY(len == 0 ? PH_OK : ph_spool_read(&message->spool, 0, copy, len, err));
+    (void)(find_address(header, "Return-Path", arena, &out_message->sender) ||
+           find_address(header, "Sender", arena, &out_message->sender) ||
+           find_address(header, "From", arena, &out_message->sender));
+    (void)find_address(header, "Delivered-To", arena, &out_message->recipient);
+    find_original_recipients(header, arena, out_message);
+    return PH_OK;
 }
 
 /* Replaces *ADDRESS with the argument KEY, without angle brackets, if there is one. */
 static int take_address(struct ph_operation *op, const char *key, struct ph_bytes *address)
 {
-    int result = ph_op_text_or(op, key, *address, address);
-    if (result == PH_OK && address->len >= 2 && address->ptr[0] == '<' &&
-        address->ptr[address->len - 1] == '>') {
+    PH_TRY(ph_op_text_or(op, key, *address, address));
+    if (address->len >= 2 && address->ptr[0] == '<' && address->ptr[address->len - 1] == '>') {
         *address = ph_bytes_of(address->ptr + 1, address->len - 2);
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- The report ---- */

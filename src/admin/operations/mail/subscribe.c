@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `mailbox subscribe-all`: makes a user's subscriptions equal to their own mailboxes, like James's subscribeAll task. */
 #include "admin/operations/functions.h"
+#include "base/local.h"
 #include "mailbox/tree/subscriptions.h"
 
 static const struct ph_access administrator = {.is_administrator = true};
@@ -43,19 +44,14 @@ static int change(struct ph_operation *op, struct ph_bytes user, json_t *names, 
 int ph_op_mailbox_subscribe_all(struct ph_operation *op)
 {
     struct ph_bytes user;
-    int result = ph_op_user(op, &user);
-    if (result != PH_OK || op->is_rehearsal) {
-        return result;
+    PH_TRY(ph_op_user(op, &user));
+    if (op->is_rehearsal) {
+        return PH_OK;
     }
-    json_t *subscribed = json_object();
-    json_t *existing = json_object();
-    result = ph_subscription_list(op->admin->mailboxes, &administrator, user, add_name, subscribed, op->err);
-    if (result == PH_OK) {
-        result = ph_mailbox_list(op->admin->mailboxes, &administrator, user, add_mailbox, existing, op->err);
-    }
-    result = result == PH_OK ? change(op, user, existing, subscribed, true) : result;
-    result = result == PH_OK ? change(op, user, subscribed, existing, false) : result;
-    json_decref(subscribed);
-    json_decref(existing);
-    return result;
+    json_auto_t *subscribed = json_object();
+    json_auto_t *existing = json_object();
+    PH_TRY(ph_subscription_list(op->admin->mailboxes, &administrator, user, add_name, subscribed, op->err));
+    PH_TRY(ph_mailbox_list(op->admin->mailboxes, &administrator, user, add_mailbox, existing, op->err));
+    PH_TRY(change(op, user, existing, subscribed, true));
+    return change(op, user, subscribed, existing, false);
 }

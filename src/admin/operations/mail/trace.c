@@ -13,6 +13,7 @@
 #include "admin/operations/mail/history_collect.h"
 #include "admin/operations/mail/history_visible.h"
 #include "admin/operations/mail/trace_filter.h"
+#include "base/local.h"
 
 /* ---- Selecting ---- */
 
@@ -106,8 +107,8 @@ static void add_id(json_t *ids, struct ph_bytes id, struct ph_bytes value)
 static int collect(struct ph_operation *op, struct ph_history_peers *peers, json_t *keys, json_t *events,
                    json_t *traces)
 {
-    int result = ph_history_collect(op, peers, keys, events);
-    json_t *others = json_object();
+    const int result = ph_history_collect(op, peers, keys, events);
+    json_auto_t *others = json_object();
     for (size_t i = 0; i < json_array_size(events); i++) {
         const json_t *event = json_array_get(events, i);
         const struct ph_bytes id = ph_history_text(event, "message");
@@ -119,11 +120,8 @@ static int collect(struct ph_operation *op, struct ph_history_peers *peers, json
             }
         }
     }
-    if (result == PH_OK) {
-        result = ph_history_collect(op, peers, others, events);
-    }
-    json_decref(others);
-    return result;
+    PH_TRY(result);
+    return ph_history_collect(op, peers, others, events);
 }
 
 /* Names MESSAGE after its first event with a sender. Reports and journal copies, whose sender is empty, count only if there is no other. */
@@ -151,7 +149,7 @@ static void inherit(json_t *message, const json_t *event)
 static json_t *group(json_t *events, const json_t *traces)
 {
     json_t *messages = json_array();
-    json_t *by_id = json_object();
+    json_auto_t *by_id = json_object();
     ph_history_sort(events);
     for (size_t i = 0; i < json_array_size(events); i++) {
         json_t *event = json_array_get(events, i);
@@ -167,7 +165,6 @@ static json_t *group(json_t *events, const json_t *traces)
         inherit(message, event);
         json_array_append(json_object_get(message, "events"), event);
     }
-    json_decref(by_id);
     return messages;
 }
 
@@ -175,9 +172,9 @@ static json_t *group(json_t *events, const json_t *traces)
 static int report(struct ph_operation *op, const struct ph_trace_filter *filter,
                   struct ph_history_peers *peers, const json_t *matches)
 {
-    json_t *keys = json_object();
-    json_t *events = json_array();
-    json_t *traces = json_object();
+    json_auto_t *keys = json_object();
+    json_auto_t *events = json_array();
+    json_auto_t *traces = json_object();
     const bool has_more = json_array_size(matches) > filter->limit;
     for (size_t i = has_more ? filter->limit : json_array_size(matches); i-- > 0;) {
         json_t *match = json_array_get(matches, i);
@@ -199,9 +196,6 @@ static int report(struct ph_operation *op, const struct ph_trace_filter *filter,
     json_object_set_new(op->result, "more", json_boolean(has_more));
     json_object_set_new(op->result, "truncated", json_boolean(is_truncated));
     json_object_set(op->result, "unanswered", peers->unanswered);
-    json_decref(traces);
-    json_decref(events);
-    json_decref(keys);
     return result;
 }
 
@@ -214,8 +208,8 @@ static int check_history(struct ph_operation *op)
 
 static int read_filter(struct ph_operation *op, struct ph_trace_filter *out_filter)
 {
-    const int result = ph_trace_filter_read(op, out_filter);
-    return result == PH_OK ? check_history(op) : result;
+    PH_TRY(ph_trace_filter_read(op, out_filter));
+    return check_history(op);
 }
 
 int ph_op_trace(struct ph_operation *op)
@@ -259,7 +253,7 @@ int ph_op_trace_events(struct ph_operation *op)
 {
     struct ph_bytes rest = {0};
     int result = ph_op_text(op, "ids", &rest);
-    json_t *ids = json_object();
+    json_auto_t *ids = json_object();
     for (struct ph_bytes id; (id = ph_bytes_next_word(&rest)).len > 0;) {
         add_id(ids, id, id);
     }
@@ -270,6 +264,5 @@ int ph_op_trace_events(struct ph_operation *op)
     if (result == PH_OK) {
         result = ph_history_collect(op, NULL, ids, events);
     }
-    json_decref(ids);
     return list_events(op, result, events);
 }

@@ -2,6 +2,7 @@
 #include "admin/operations/mail/trace_filter.h"
 
 #include "admin/operations/accounts/address_pattern.h"
+#include "base/local.h"
 #include "base/rfc3339.h"
 #include "http/uri.h"
 
@@ -99,7 +100,7 @@ static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
     static const char *const names[][2] = {{"id", "message"},  {"message-id", "messageId"},
                                            {"from", "sender"}, {"to", "recipient"},
                                            {"since", "since"}, {"until", "until"}};
-    struct ph_buf query = PH_BUF((32 * (size_t)VALUE_BYTES_MAX) + (3 * filter->grant.domains.len));
+    PH_LOCAL_BUF(query, (32 * (size_t)VALUE_BYTES_MAX) + (3 * filter->grant.domains.len));
     ph_buf_printf(&query, "limit=%u", filter->limit);
     unsigned count = 0;
     int result = PH_OK;
@@ -129,7 +130,6 @@ static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
     }
     filter->query = ph_arena_strdup(&op->arena, ph_buf_view(&query));
     filter->has_only_id = count == 1 && filter->id.len > 0;
-    ph_buf_fini(&query);
     if (result == PH_OK && count == 0) {
         return ph_fail(op->err, PH_EINVALID, "expected an id or a filter: %s",
                        for_caller(op, "--message-id, --from, --to, --failed, --refused, --since or --until",
@@ -146,20 +146,12 @@ int ph_trace_filter_read(struct ph_operation *op, struct ph_trace_filter *out_fi
         return ph_fail(op->err, PH_EINVALID, "limit: expected a number from 1 to %d", LIMIT_MAX);
     }
     const struct ph_grant *grant = op->request->grant;
-    int result = ph_op_text_or(op, "domains", grant == NULL ? PH_BYTES("") : grant->domains,
-                               &out_filter->grant.domains);
-    result = result == PH_OK ? ph_history_id_argument(op, &out_filter->id) : result;
-    if (result == PH_OK) {
-        result = read_query(op, out_filter);
-    }
-    if (result == PH_OK) {
-        result = ph_op_message_id_field(op, &out_filter->message_id);
-    }
-    if (result == PH_OK) {
-        result = read_pattern(op, "from", "sender", &out_filter->from);
-    }
-    if (result == PH_OK) {
-        result = read_pattern(op, "to", "recipient", &out_filter->to);
-    }
-    return result == PH_OK ? ph_op_time_range(op, &out_filter->range) : result;
+    PH_TRY(ph_op_text_or(op, "domains", grant == NULL ? PH_BYTES("") : grant->domains,
+                         &out_filter->grant.domains));
+    PH_TRY(ph_history_id_argument(op, &out_filter->id));
+    PH_TRY(read_query(op, out_filter));
+    PH_TRY(ph_op_message_id_field(op, &out_filter->message_id));
+    PH_TRY(read_pattern(op, "from", "sender", &out_filter->from));
+    PH_TRY(read_pattern(op, "to", "recipient", &out_filter->to));
+    return ph_op_time_range(op, &out_filter->range);
 }

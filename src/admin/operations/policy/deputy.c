@@ -5,16 +5,14 @@
 #include "account/deputies.h"
 #include "auth/credential/tokens.h"
 #include "auth/grant.h"
+#include "base/local.h"
 
 static int read_options(struct ph_operation *op, struct ph_bytes *out_text)
 {
     struct ph_deputy_access access;
     struct ph_bytes day = {0};
     const bool has_day = json_object_get(op->request->arguments, "until") != NULL;
-    const int result = has_day ? ph_op_text(op, "until", &day) : PH_OK;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(has_day ? ph_op_text(op, "until", &day) : PH_OK);
     const char *given = ph_arena_strdup(&op->arena, day);
     *out_text = ph_bytes_str(
         ph_arena_printf(&op->arena, "%s%s%s%s", ph_op_flag(op, "read-only") ? "read" : "write",
@@ -38,10 +36,10 @@ int ph_op_deputy_access(struct ph_operation *op, struct ph_bytes *out_text)
         return ph_fail(op->err, PH_EINVALID, "expected either access or the separate options, found both");
     }
     struct ph_deputy_access access;
-    const int result = has_text ? ph_op_text(op, "access", out_text) : read_options(op, out_text);
-    if (result == PH_OK && ph_deputy_access_parse(*out_text, &access) && access.may_send && grant != NULL &&
+    PH_TRY(has_text ? ph_op_text(op, "access", out_text) : read_options(op, out_text));
+    if (ph_deputy_access_parse(*out_text, &access) && access.may_send && grant != NULL &&
         (grant->scopes & PH_TOKEN_ACCOUNTS) == 0) {
         return ph_fail(op->err, PH_EDENIED, "a deputy who may send also needs the scope accounts");
     }
-    return result;
+    return PH_OK;
 }

@@ -11,6 +11,7 @@
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/permission.h"
 #include "base/clock.h"
+#include "base/local.h"
 
 enum { REASON_BYTES_MAX = 1000, ID_BITS = 48 };
 
@@ -45,8 +46,8 @@ static int read_name(struct ph_operation *op, struct ph_bytes *out_name)
     struct ph_bytes text = {0};
     int result = ph_op_text(op, "name", &text);
     if (result == PH_OK && ph_bytes_find(text, '@') < text.len) {
-        result = ph_address_canonical(text, &op->arena, out_name, op->err);
-        return result == PH_OK ? ph_op_check_same_user(op, *out_name) : result;
+        PH_TRY(ph_address_canonical(text, &op->arena, out_name, op->err));
+        return ph_op_check_same_user(op, *out_name);
     }
     result = result == PH_OK ? ph_op_find_whose(op, text, &whose) : result;
     *out_name = whose.name;
@@ -78,26 +79,21 @@ static int add_hold(struct ph_operation *op)
                                  .origin = PH_BYTES(""),
                                  .is_delegated = ph_grant_is_limited(op->request->grant)};
     struct ph_bytes name = {0};
-    int result = ph_op_reason(op, "the hold is placed", &hold.reason);
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    result = result == PH_OK ? read_name(op, &name) : result;
-    result = result == PH_OK ? ph_account_check_settled(accounts, name, op->err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_reason(op, "the hold is placed", &hold.reason));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(read_name(op, &name));
+    PH_TRY(ph_account_check_settled(accounts, name, op->err));
     uint64_t number = 0;
     ph_rand_fill(&ph_rand_system, &number, sizeof number);
     hold.id =
         ph_bytes_str(ph_arena_printf(&op->arena, "%012llx", (unsigned long long)(number >> (64 - ID_BITS))));
     hold.subject = ph_hold_subject(accounts, name, &op->arena);
     hold.since_ms = ph_real_us(op->admin->clock) / 1000;
-    result = ph_hold_add(accounts, &hold, op->err);
-    if (result == PH_OK) {
-        ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
-        json_object_update_new(op->result, ph_hold_item(accounts, &hold, &op->arena));
-        ph_op_warn_of_earlier_holders(op, name);
-    }
-    return result;
+    PH_TRY(ph_hold_add(accounts, &hold, op->err));
+    ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
+    json_object_update_new(op->result, ph_hold_item(accounts, &hold, &op->arena));
+    ph_op_warn_of_earlier_holders(op, name);
+    return PH_OK;
 }
 
 /* The claim excludes a removal of the user. */
@@ -157,34 +153,31 @@ int ph_op_hold_remove(struct ph_operation *op)
 {
     const struct ph_legal_hold *hold = NULL;
     struct ph_bytes name = {0};
-    int result = find_hold(op, &name, &hold);
-    if (result == PH_OK && !hold->is_delegated && ph_op_author(op->request) != PH_AUTHOR_SITE) {
+    PH_TRY(find_hold(op, &name, &hold));
+    if (!hold->is_delegated && ph_op_author(op->request) != PH_AUTHOR_SITE) {
         return ph_author_refuse(PH_AUTHOR_SITE, "legal hold", op->err);
     }
-    result = result == PH_OK ? ph_hold_remove(op->admin->accounts, hold, op->err) : result;
-    if (result == PH_OK) {
-        ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
-        ph_op_warn(op, ph_holds_of(op->admin->accounts, name, &op->arena) == NULL
-                           ? NULL
-                           : "another hold still applies: see `posthouse hold list`");
-    }
-    return result;
+    PH_TRY(ph_hold_remove(op->admin->accounts, hold, op->err));
+    ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
+    ph_op_warn(op, ph_holds_of(op->admin->accounts, name, &op->arena) == NULL
+                       ? NULL
+                       : "another hold still applies: see `posthouse hold list`");
+    return PH_OK;
 }
 
 int ph_op_hold_list(struct ph_operation *op)
 {
     struct ph_bytes name = PH_BYTES("");
-    int result = ph_account_learn_changes(op->admin, op->err);
-    if (result == PH_OK && json_object_get(op->request->arguments, "name") != NULL) {
-        result = read_name(op, &name);
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    if (json_object_get(op->request->arguments, "name") != NULL) {
+        PH_TRY(read_name(op, &name));
     }
-    json_t *items = result == PH_OK ? ph_hold_items(op->admin->accounts, name, &op->arena) : NULL;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
+    json_auto_t *items = ph_hold_items(op->admin->accounts, name, &op->arena);
+    for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
         if (ph_op_covers(op->request, ph_bytes_str(json_string_value(json_object_get(item, "name"))))) {
-            result = ph_op_item(op, json_incref(item));
+            PH_TRY(ph_op_item(op, json_incref(item)));
         }
     }
-    json_decref(items);
-    return result;
+    return PH_OK;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the stored and the configured routes mean for an address or a domain. Nothing here uses the DNS. */
 #include "admin/operations/functions.h"
+#include "base/local.h"
 #include "delivery/policy/policy.h"
 #include "outbound/route/table.h"
 
@@ -30,15 +31,12 @@ int ph_op_next_hop(struct ph_operation *op, const char *sender, struct ph_bytes 
                    const char **out_text)
 {
     const struct ph_admin *admin = op->admin;
-    struct ph_route_table *loaded = NULL;
-    int result = admin->routes != NULL ? PH_OK : admin->load_routes(admin->config, &loaded, op->err);
+    PH_LOCAL(ph_route_table_free) struct ph_route_table *loaded = NULL;
+    const int result = admin->routes != NULL ? PH_OK : admin->load_routes(admin->config, &loaded, op->err);
     struct ph_route_table *table = admin->routes != NULL ? admin->routes : loaded;
     *out_text = "none, because outbound.mode is off";
-    if (result == PH_OK && table != NULL) {
-        result = describe(op, table, sender, address, out_text);
-    }
-    ph_route_table_free(&loaded);
-    return result;
+    PH_TRY(result);
+    return table != NULL ? describe(op, table, sender, address, out_text) : PH_OK;
 }
 
 static bool has_route(const struct ph_rule *rules, const char *domain)

@@ -5,6 +5,7 @@
 #include "admin/core/redaction.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
+#include "base/local.h"
 #include "delivery/filter/edit.h"
 #include "delivery/outcome.h"
 
@@ -31,9 +32,9 @@ static int read_client(struct ph_operation *op, struct test *test)
 {
     struct ph_bytes text;
     struct ph_network network;
-    const int result = ph_op_text_or(op, "client", PH_BYTES(""), &text);
-    if (result != PH_OK || text.len == 0) {
-        return result;
+    PH_TRY(ph_op_text_or(op, "client", PH_BYTES(""), &text));
+    if (text.len == 0) {
+        return PH_OK;
     }
     if (ph_bytes_find(text, '/') < text.len ||
         ph_network_parse(ph_arena_strdup(&op->arena, text), &network, NULL) != PH_OK) {
@@ -50,17 +51,14 @@ static int read_origin(struct ph_operation *op, struct test *test)
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes user = {0};
     struct ph_bytes name = {0};
-    int result = PH_OK;
     if (json_object_get(op->request->arguments, "user") != NULL) {
-        result = ph_op_user(op, &user);
+        PH_TRY(ph_op_user(op, &user));
     } else if (ph_user_canonical(accounts, test->from, &op->arena, &user, NULL) != PH_OK ||
                ph_user_check(accounts, user, NULL) != PH_OK) {
         user.len = 0;
     }
-    result = result == PH_OK
-                 ? ph_op_text_or(op, "origin", ph_bytes_str(user.len > 0 ? "submission" : "smtp"), &name)
-                 : result;
-    for (unsigned entry = PH_ENTRY_UNKNOWN + 1; result == PH_OK && entry <= PH_ENTRY_SENDMAIL; entry++) {
+    PH_TRY(ph_op_text_or(op, "origin", ph_bytes_str(user.len > 0 ? "submission" : "smtp"), &name));
+    for (unsigned entry = PH_ENTRY_UNKNOWN + 1; entry <= PH_ENTRY_SENDMAIL; entry++) {
         const bool is_logged_in = (ph_entry_info(entry)->rules & PH_ORIGIN_LOGGED_IN) != 0;
         if (ph_bytes_eq(name, ph_bytes_str(ph_entry_info(entry)->name))) {
             test->origin.entry = (enum ph_entry)entry;
@@ -69,10 +67,8 @@ static int read_origin(struct ph_operation *op, struct test *test)
                                                  : PH_OK;
         }
     }
-    return result != PH_OK
-               ? result
-               : ph_fail(op->err, PH_EINVALID,
-                         "origin: expected smtp, lmtp, deliver, network, submission, jmap or sendmail");
+    return ph_fail(op->err, PH_EINVALID,
+                   "origin: expected smtp, lmtp, deliver, network, submission, jmap or sendmail");
 }
 
 /* A failure is an outcome like any other. */
@@ -104,11 +100,8 @@ static int put_outcome(struct ph_operation *op, const struct test *test, const s
     const bool is_private = one->owner.len > 0 && !ph_grant_covers_text(op->request->grant, one->owner);
     const char *recipient = is_private && one->recipient != NULL ? PH_REDACTED : one->recipient;
     const char *next_hop = "";
-    const int result = one->route_sender == NULL
-                           ? PH_OK
-                           : ph_op_next_hop(op, one->route_sender, ph_bytes_str(one->recipient), &next_hop);
-    if (result != PH_OK) {
-        return result;
+    if (one->route_sender != NULL) {
+        PH_TRY(ph_op_next_hop(op, one->route_sender, ph_bytes_str(one->recipient), &next_hop));
     }
     return ph_op_item(op, json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o}", "origin",
                                     ph_entry_info(test->origin.entry)->name, "event", one->event, "user",

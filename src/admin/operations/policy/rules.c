@@ -15,6 +15,7 @@
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/binding.h"
 #include "admin/operations/policy/deputy.h"
+#include "base/local.h"
 #include "base/utf8.h"
 #include "delivery/policy/retention.h"
 
@@ -118,21 +119,21 @@ static int read_request(struct ph_operation *op, unsigned required, struct reque
         out_request->type++;
     }
     memcpy(out_request->fields, out_request->type->fields, sizeof out_request->fields);
-    int result = required > 0 ? ph_account_learn_changes(op->admin, op->err) : PH_OK;
-    for (unsigned part = 0; result == PH_OK && part < PH_RULE_PARTS; part++) {
-        result = read_part(out_request, part, part < required);
+    PH_TRY(required > 0 ? ph_account_learn_changes(op->admin, op->err) : PH_OK);
+    for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
+        PH_TRY(read_part(out_request, part, part < required));
     }
-    return result;
+    return PH_OK;
 }
 
 static int each_subject(struct request *request, int (*step)(struct request *request))
 {
-    int result = request->subjects == NULL ? step(request) : PH_OK;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(request->subjects); i++) {
+    PH_TRY(request->subjects == NULL ? step(request) : PH_OK);
+    for (size_t i = 0; i < json_array_size(request->subjects); i++) {
         request->texts[PH_RULE_SUBJECT] = ph_op_bytes_of(json_array_get(request->subjects, i));
-        result = step(request);
+        PH_TRY(step(request));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Selecting rules ---- */
@@ -147,28 +148,24 @@ static void select_rule(struct request *request, struct ph_rule rule)
 static int parse_given(struct request *request, struct ph_rule *out_rule)
 {
     struct ph_bytes *terms[] = {&out_rule->subject, &out_rule->key};
-    int result = PH_OK;
     *out_rule = (struct ph_rule){PH_BYTES(""), PH_BYTES(""), PH_BYTES(PH_RULE_YES), NULL};
-    for (unsigned part = 0; result == PH_OK && part < PH_RULE_VALUE; part++) {
+    for (unsigned part = 0; part < PH_RULE_VALUE; part++) {
         if (request->is_given[part]) {
-            result = ph_rule_parse(&request->job, &request->fields[part], request->texts[part], terms[part]);
+            PH_TRY(ph_rule_parse(&request->job, &request->fields[part], request->texts[part], terms[part]));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* It runs before any lookup, so that the error does not reveal who exists in the other domain. */
 static int check_isolation(const struct request *request)
 {
     struct ph_rule_name names[PH_RULE_VALUE] = {0};
-    int result = PH_OK;
-    for (unsigned part = 0; result == PH_OK && part < PH_RULE_VALUE; part++) {
-        result = ph_rule_spell(&request->job, &request->fields[part], request->texts[part], &names[part]);
+    for (unsigned part = 0; part < PH_RULE_VALUE; part++) {
+        PH_TRY(ph_rule_spell(&request->job, &request->fields[part], request->texts[part], &names[part]));
     }
-    return result == PH_OK
-               ? ph_domains_check_together(request->job.admin->accounts, names[PH_RULE_SUBJECT].text,
-                                           names[PH_RULE_KEY].text, request->job.err)
-               : result;
+    return ph_domains_check_together(request->job.admin->accounts, names[PH_RULE_SUBJECT].text,
+                                     names[PH_RULE_KEY].text, request->job.err);
 }
 
 /* A rule replaces one that differs only in its spelling. */
@@ -254,13 +251,12 @@ static int select_stored(struct request *request)
 static int select_existing(struct request *request)
 {
     const struct ph_rule *before = request->rules;
-    int result = select_stored(request);
-    for (const struct ph_rule *rule = request->rules; result == PH_OK && rule != before; rule = rule->next) {
-        result =
-            ph_rule_check_removal(&request->job, request->type, rule, ph_op_author(request->op->request));
+    PH_TRY(select_stored(request));
+    for (const struct ph_rule *rule = request->rules; rule != before; rule = rule->next) {
+        PH_TRY(ph_rule_check_removal(&request->job, request->type, rule, ph_op_author(request->op->request)));
     }
-    if (result != PH_OK || request->rules != before) {
-        return result;
+    if (request->rules != before) {
+        return PH_OK;
     }
     return ph_fail(request->job.err, PH_ENOTFOUND, "no such rule: %s%s%s; see `posthouse %s list`",
                    ph_arena_strdup(request->job.arena, request->texts[PH_RULE_SUBJECT]),
@@ -272,12 +268,11 @@ static int select_existing(struct request *request)
 
 static int store_selected(struct request *request, bool is_removal)
 {
-    int result = PH_OK;
-    for (struct ph_rule *rule = request->rules; result == PH_OK && rule != NULL; rule = rule->next) {
+    for (struct ph_rule *rule = request->rules; rule != NULL; rule = rule->next) {
         rule->value = is_removal ? PH_BYTES("") : rule->value;
-        result = ph_rule_set(request->job.admin->accounts, request->type->kind, rule, request->job.err);
+        PH_TRY(ph_rule_set(request->job.admin->accounts, request->type->kind, rule, request->job.err));
     }
-    return result;
+    return PH_OK;
 }
 
 static struct ph_rule *posters_of(const struct request *request)
@@ -316,37 +311,37 @@ static void warn_of_relay_domain(const struct request *request)
 int ph_op_rule_add(struct ph_operation *op)
 {
     struct request request;
-    int result = read_request(op, PH_RULE_PARTS, &request);
-    if (result == PH_OK && request.type->needs_sending && !ph_accounts_can_send(op->admin->accounts)) {
+    PH_TRY(read_request(op, PH_RULE_PARTS, &request));
+    if (request.type->needs_sending && !ph_accounts_can_send(op->admin->accounts)) {
         return ph_fail(op->err, PH_EDENIED, "%s needs sending, but outbound.mode is off",
                        op->request->operation);
     }
-    result = result == PH_OK ? each_subject(&request, select_new) : result;
-    result = result == PH_OK ? store_selected(&request, false) : result;
-    if (result == PH_OK && request.rules != NULL && ph_op_author(op->request) == PH_AUTHOR_SITE) {
+    PH_TRY(each_subject(&request, select_new));
+    PH_TRY(store_selected(&request, false));
+    if (request.rules != NULL && ph_op_author(op->request) == PH_AUTHOR_SITE) {
         ph_op_warn(op, ph_rule_exceptions(&request.job, request.type, request.rules));
     }
-    if (result == PH_OK && request.type->kind == PH_RULE_RELAY) {
+    if (request.type->kind == PH_RULE_RELAY) {
         warn_of_relay_domain(&request);
     }
-    if (result == PH_OK && request.type->kind == PH_RULE_SEND_AS && request.rules != NULL &&
+    if (request.type->kind == PH_RULE_SEND_AS && request.rules != NULL &&
         ph_recipient_is_missing(op->admin->accounts, op->admin->subaddress_separator,
                                 request.rules->subject)) {
         ph_op_warn(op, "no user, alias or group has this address, so replies and bounces will not arrive");
     }
-    return result == PH_OK && request.type->kind == PH_RULE_POSTER ? drop_removed_posters(&request) : result;
+    return request.type->kind == PH_RULE_POSTER ? drop_removed_posters(&request) : PH_OK;
 }
 
 int ph_op_rule_remove(struct ph_operation *op)
 {
     struct request request;
-    int result = read_request(op, PH_RULE_VALUE, &request);
-    result = result == PH_OK ? each_subject(&request, select_existing) : result;
-    result = result == PH_OK ? store_selected(&request, true) : result;
-    if (result == PH_OK && request.type->kind == PH_RULE_POSTER && posters_of(&request) == NULL) {
+    PH_TRY(read_request(op, PH_RULE_VALUE, &request));
+    PH_TRY(each_subject(&request, select_existing));
+    PH_TRY(store_selected(&request, true));
+    if (request.type->kind == PH_RULE_POSTER && posters_of(&request) == NULL) {
         ph_op_warn(op, "that was the last poster, so the group is open to all");
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_rule_select(struct ph_operation *op, bool is_removal, struct ph_rule **out_rules)
@@ -367,10 +362,9 @@ int ph_op_rule_list(struct ph_operation *op)
     if (result == PH_OK && request.rules == NULL) {
         return parse_given(&request, &unused); /* a misspelled name is an error, not an empty list */
     }
-    json_t *items = ph_rule_items(&request.job, request.type, request.rules);
+    json_auto_t *items = ph_rule_items(&request.job, request.type, request.rules);
     for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
         result = ph_op_item(op, json_incref(json_array_get(items, i)));
     }
-    json_decref(items);
     return result;
 }

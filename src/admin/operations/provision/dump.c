@@ -4,6 +4,7 @@
 
 #include "admin/account/account_data.h"
 #include "auth/password/user_import.h"
+#include "base/local.h"
 
 struct dump {
     struct ph_operation *op;
@@ -23,30 +24,25 @@ static int put(const struct dump *dump, const char *section, const char *name, c
 static int add_settings(struct ph_operation *op, enum ph_quota_scope scope, const char *name,
                         struct ph_provision_settings settings, json_t *out)
 {
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < settings.count; i++) {
+    for (size_t i = 0; i < settings.count; i++) {
         const struct ph_provision_setting *setting = &settings.items[i];
         const char *text = NULL;
-        result = ph_provision_setting_read(op, scope, name, setting, &text);
-        if (result == PH_OK && strcmp(text, setting->unset) != 0) {
+        PH_TRY(ph_provision_setting_read(op, scope, name, setting, &text));
+        if (strcmp(text, setting->unset) != 0) {
             json_object_set_new(out, setting->key,
                                 setting->type == PH_OP_FLAG ? json_true() : ph_op_string(ph_bytes_str(text)));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int put_scope(const struct dump *dump, const char *domain)
 {
     const enum ph_quota_scope scope = domain == NULL ? PH_QUOTA_GLOBAL : PH_QUOTA_DOMAIN;
-    json_t *value = json_object();
-    int result = add_settings(dump->op, scope, domain == NULL ? "all" : domain,
-                              ph_provision_settings_of(dump->op, scope), value);
-    result = result == PH_OK
-                 ? put(dump, domain == NULL ? "site" : "domains", domain, "value", json_incref(value))
-                 : result;
-    json_decref(value);
-    return result;
+    json_auto_t *value = json_object();
+    PH_TRY(add_settings(dump->op, scope, domain == NULL ? "all" : domain,
+                        ph_provision_settings_of(dump->op, scope), value));
+    return put(dump, domain == NULL ? "site" : "domains", domain, "value", json_incref(value));
 }
 
 static int put_domains(const struct dump *dump)
@@ -62,7 +58,7 @@ static int put_domains(const struct dump *dump)
 
 static int add_access(struct ph_operation *op, const char *user, const struct ph_user_row *row, json_t *out)
 {
-    json_t *grantees = json_object();
+    json_auto_t *grantees = json_object();
     const int result = ph_provision_read_grantees(op, user, grantees);
     if (json_object_size(grantees) > 0) {
         json_t *list = json_array();
@@ -77,7 +73,6 @@ static int add_access(struct ph_operation *op, const char *user, const struct ph
             json_object_set_new(out, "scram", ph_op_string(text.scram));
         }
     }
-    json_decref(grantees);
     return result;
 }
 
@@ -85,45 +80,41 @@ static int put_user(const struct dump *dump, const char *user, struct ph_provisi
 {
     struct ph_operation *op = dump->op;
     struct ph_user_row row = {0};
-    int result = ph_store_user_get(op->admin->db, ph_bytes_str(user), &op->arena, &row, op->err);
+    const int result = ph_store_user_get(op->admin->db, ph_bytes_str(user), &op->arena, &row, op->err);
     if (result != PH_OK || ph_provision_is_in_directory(&row)) {
         return result == PH_ENOTFOUND ? PH_OK : result; /* removed since it was listed */
     }
-    json_t *value = json_object();
-    result = add_settings(op, PH_QUOTA_USER, user, settings, value);
-    result = result == PH_OK ? add_access(op, user, &row, value) : result;
-    result = result == PH_OK ? put(dump, "users", user, "value", json_incref(value)) : result;
-    json_decref(value);
-    return result;
+    json_auto_t *value = json_object();
+    PH_TRY(add_settings(op, PH_QUOTA_USER, user, settings, value));
+    PH_TRY(add_access(op, user, &row, value));
+    return put(dump, "users", user, "value", json_incref(value));
 }
 
 static int put_users(const struct dump *dump)
 {
     const struct ph_provision_settings settings = ph_provision_settings_of(dump->op, PH_QUOTA_USER);
-    json_t *users = json_object();
+    json_auto_t *users = json_object();
     int result = ph_provision_read_users(dump->op, dump->domains, users);
     result = result == PH_OK ? put(dump, "users", NULL, "value", json_object()) : result;
     for (const char **name = ph_provision_sorted_keys(dump->op, users); result == PH_OK && *name != NULL;
          name++) {
         result = put_user(dump, *name, settings);
     }
-    json_decref(users);
     return result;
 }
 
 static int put_sources(const struct dump *dump, const char *section, json_t *sources)
 {
-    int result = put(dump, section, NULL, "value", json_object());
+    const int result = put(dump, section, NULL, "value", json_object());
     for (const char **source = ph_provision_sorted_keys(dump->op, sources);
          result == PH_OK && *source != NULL; source++) {
         json_t *targets = ph_set_has(dump->domains, ph_provision_domain_of(*source))
                               ? json_object_get(sources, *source)
                               : NULL;
-        for (const char **target = ph_provision_sorted_keys(dump->op, targets);
-             result == PH_OK && *target != NULL; target++) {
-            result = ph_json_flag(targets, *target)
-                         ? PH_OK
-                         : put(dump, section, *source, "item", json_string(*target));
+        for (const char **target = ph_provision_sorted_keys(dump->op, targets); *target != NULL; target++) {
+            if (!ph_json_flag(targets, *target)) {
+                PH_TRY(put(dump, section, *source, "item", json_string(*target)));
+            }
         }
     }
     return result;
@@ -144,9 +135,8 @@ static int put_mappings(const struct dump *dump)
 static int put_rules(const struct dump *dump, const struct ph_rule_type *type)
 {
     const struct ph_provision_rules rules = ph_provision_read_rules(dump->op, type, dump->all_domains);
-    int result = put(dump, "rules", type->command, "value", json_array());
-    for (const struct ph_provision_rule *rule = rules.items;
-         result == PH_OK && rule < rules.items + rules.count; rule++) {
+    PH_TRY(put(dump, "rules", type->command, "value", json_array()));
+    for (const struct ph_provision_rule *rule = rules.items; rule < rules.items + rules.count; rule++) {
         if (rule->author == PH_AUTHOR_USER ||
             !(rule->domain == NULL ? dump->has_site : ph_set_has(dump->domains, rule->domain))) {
             continue;
@@ -158,9 +148,9 @@ static int put_rules(const struct dump *dump, const struct ph_rule_type *type)
                                     ph_op_string(ph_bytes_str(rule->names[part])));
             }
         }
-        result = put(dump, "rules", type->command, "item", item);
+        PH_TRY(put(dump, "rules", type->command, "item", item));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_dump(struct ph_operation *op)

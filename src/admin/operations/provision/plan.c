@@ -7,6 +7,7 @@
 
 #include "admin/account/account_data.h"
 #include "admin/operations/accounts/account_list-private.h"
+#include "base/local.h"
 
 enum { NOTE_BYTES = 1024 };
 
@@ -122,7 +123,7 @@ void ph_provision_check_keys(struct ph_provision_plan *plan, const json_t *node,
                              const char *const *keys, size_t count)
 {
     const json_t *entries = ph_provision_entries(plan, node, what);
-    json_t *seen = json_object();
+    json_auto_t *seen = json_object();
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
         size_t at = 0;
@@ -133,15 +134,13 @@ void ph_provision_check_keys(struct ph_provision_plan *plan, const json_t *node,
             (void)ph_provision_is_first(plan, seen, keys[at], entry);
             continue;
         }
-        struct ph_buf known = PH_BUF(NOTE_BYTES);
+        PH_LOCAL_BUF(known, NOTE_BYTES);
         for (at = 0; at < count; at++) {
             ph_buf_printf(&known, "%s%s", at == 0 ? "" : ", ", keys[at]);
         }
         ph_provision_error(plan, entry, "%.320s: unknown key \"%.80s\"; the keys are %s", what,
                            ph_json_text_or_empty(entry, "key"), ph_buf_cstr(&known));
-        ph_buf_fini(&known);
     }
-    json_decref(seen);
 }
 
 bool ph_provision_is_first(struct ph_provision_plan *plan, json_t *seen, const char *name, const json_t *node)

@@ -7,13 +7,14 @@
 #include "account/domain_settings.h"
 #include "account/user_name.h"
 #include "auth/credential/valid_after.h"
+#include "base/local.h"
 #include "store/account/user.h"
 
 static int stored_address(struct ph_operation *op, struct ph_bytes text, struct ph_bytes *out_address,
                           struct ph_error *err)
 {
-    const int result = ph_address_canonical(text, &op->arena, out_address, err);
-    return result == PH_OK ? ph_address_respell(op->admin->accounts, out_address, &op->arena, err) : result;
+    PH_TRY(ph_address_canonical(text, &op->arena, out_address, err));
+    return ph_address_respell(op->admin->accounts, out_address, &op->arena, err);
 }
 
 struct section {
@@ -57,13 +58,12 @@ static json_t *named_entries(struct ph_provision_plan *plan, const json_t *node,
         json_array_extend(entries, json_object_get(node, "entries"));
         return entries;
     }
-    json_t *names = ph_provision_list(plan, node, what);
+    json_auto_t *names = ph_provision_list(plan, node, what);
     for (size_t i = 0; i < json_array_size(names); i++) {
         const json_t *name = json_array_get(names, i);
         json_array_append_new(entries, json_pack("{s:I, s:O}", "line", ph_json_number(name, "line"), "key",
                                                  json_object_get(name, "text")));
     }
-    json_decref(names);
     return entries;
 }
 
@@ -75,15 +75,12 @@ static const char *text_of(struct ph_provision_plan *plan, const json_t *node,
     if (setting->source != PH_ACCOUNT_LIMITS || !ph_set_has(node, "items")) {
         return ph_provision_text(plan, node, setting->key);
     }
-    json_t *list = ph_provision_list(plan, node, setting->key);
-    struct ph_buf words = PH_BUF(SIZE_MAX);
+    json_auto_t *list = ph_provision_list(plan, node, setting->key);
+    PH_LOCAL_BUF(words, SIZE_MAX);
     for (size_t i = 0; i < json_array_size(list); i++) {
         ph_buf_printf(&words, "%s%s", i == 0 ? "" : " ", ph_json_text(json_array_get(list, i), "text"));
     }
-    const char *text = ph_arena_strdup(&plan->op->arena, ph_bytes_str(ph_buf_cstr(&words)));
-    ph_buf_fini(&words);
-    json_decref(list);
-    return text;
+    return ph_arena_strdup(&plan->op->arena, ph_bytes_str(ph_buf_cstr(&words)));
 }
 
 /* The domains of a customer share these settings, so two values would replace each other in every run. */
@@ -328,7 +325,7 @@ static void plan_user(const struct section *section, struct owner *user, size_t 
 static void prune_users(struct ph_provision_plan *plan)
 {
     struct ph_operation *op = plan->op;
-    json_t *stored = json_object();
+    json_auto_t *stored = json_object();
     (void)ph_provision_check(plan, NULL, "users", ph_provision_read_users(op, plan->domains, stored));
     for (const char **name = ph_provision_sorted_keys(op, stored); plan->result == PH_OK && *name != NULL;
          name++) {
@@ -347,14 +344,13 @@ static void prune_users(struct ph_provision_plan *plan)
                                     json_pack("{s:s}", "user", *name));
         }
     }
-    json_decref(stored);
 }
 
 void ph_provision_plan_users(struct ph_provision_plan *plan, const json_t *root)
 {
     struct ph_operation *op = plan->op;
     const struct section section = section_of(plan, PH_QUOTA_USER);
-    json_t *entries = named_entries(plan, ph_node_get(root, "users"), "users");
+    json_auto_t *entries = named_entries(plan, ph_node_get(root, "users"), "users");
     const size_t count = json_array_size(entries);
     struct owner *users = ph_arena_zalloc(&op->arena, (count + 1) * sizeof *users);
     for (size_t i = 0; i < count; i++) {
@@ -377,7 +373,6 @@ void ph_provision_plan_users(struct ph_provision_plan *plan, const json_t *root)
     if (plan->prunes && ph_node_get(root, "users") != NULL && json_object_size(plan->domains) > 0) {
         prune_users(plan);
     }
-    json_decref(entries);
 }
 
 /* ---- Shared mailboxes ---- */
@@ -400,8 +395,8 @@ static int check_grantee(struct ph_provision_plan *plan, const char *mailbox, co
 static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, const json_t *node)
 {
     struct ph_operation *op = plan->op;
-    json_t *wanted = ph_provision_list(plan, node, "shared_with");
-    json_t *stored = json_object();
+    json_auto_t *wanted = ph_provision_list(plan, node, "shared_with");
+    json_auto_t *stored = json_object();
     if (json_array_size(wanted) == 0) {
         ph_provision_error(plan, node, "shared_with: expected a group or a user");
     } else if (!ph_set_has(plan->new_shared, mailbox) &&
@@ -425,8 +420,6 @@ static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, c
                                     json_pack("{s:s, s:s}", "address", mailbox, "group", name));
         }
     }
-    json_decref(wanted);
-    json_decref(stored);
 }
 
 void ph_provision_plan_shared_mailboxes(struct ph_provision_plan *plan, const json_t *root)

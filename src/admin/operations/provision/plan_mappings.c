@@ -29,7 +29,7 @@ static void read_source(struct ph_provision_plan *plan, unsigned type, const jso
     if (!ph_provision_is_first(plan, seen, source, node)) {
         return;
     }
-    json_t *list = ph_provision_list(plan, node, key);
+    json_auto_t *list = ph_provision_list(plan, node, key);
     json_t *targets = json_object();
     json_object_set_new(out_sources, source, targets);
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -48,7 +48,6 @@ static void read_source(struct ph_provision_plan *plan, unsigned type, const jso
     if (type != PH_MAPPING_FORWARD && json_object_size(targets) > 0) {
         json_object_set_new(plan->addresses, source, json_integer(ph_json_number(node, "line")));
     }
-    json_decref(list);
 }
 
 /* Returns an object of sources, each with the nodes of its targets by name; or NULL if the file lacks the section. */
@@ -61,11 +60,10 @@ static json_t *read_section(struct ph_provision_plan *plan, const json_t *root, 
     }
     const json_t *entries = ph_provision_entries(plan, section, name);
     json_t *sources = json_object();
-    json_t *seen = json_object();
+    json_auto_t *seen = json_object();
     for (size_t i = 0; i < json_array_size(entries); i++) {
         read_source(plan, type, json_array_get(entries, i), seen, sources);
     }
-    json_decref(seen);
     return sources;
 }
 
@@ -177,7 +175,7 @@ static bool prune_targets(struct ph_provision_plan *plan, unsigned type, const c
 
 static void prune(struct ph_provision_plan *plan, json_t *const wanted[PH_PROVISION_MAPPING_TYPES])
 {
-    json_t *sources = json_object();
+    json_auto_t *sources = json_object();
     for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
         json_object_update(sources, plan->stored_mappings[type]);
     }
@@ -190,7 +188,6 @@ static void prune(struct ph_provision_plan *plan, json_t *const wanted[PH_PROVIS
             json_object_set_new(plan->emptied, *source, json_true());
         }
     }
-    json_decref(sources);
 }
 
 void ph_provision_plan_mappings(struct ph_provision_plan *plan, const json_t *root)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "account/domain_settings.h"
+#include "base/local.h"
 #include "delivery/policy/retention.h"
 
 struct change {
@@ -122,10 +123,8 @@ static int check_name(const struct rules *rules, const struct ph_rule_field *fie
     struct ph_rule_field rest = *field;
     struct ph_bytes term;
     rest.forms &= has_domain ? ~(unsigned)PH_FORM_LOCAL : ~0U;
-    const int result = ph_rule_parse(&rules->job, &rest, name->text, &term);
-    return result == PH_OK && (field->forms & PH_FORM_HAS_MEMBERS) != 0
-               ? ph_rule_check_group(&rules->job, name->text)
-               : result;
+    PH_TRY(ph_rule_parse(&rules->job, &rest, name->text, &term));
+    return (field->forms & PH_FORM_HAS_MEMBERS) != 0 ? ph_rule_check_group(&rules->job, name->text) : PH_OK;
 }
 
 /* Checks *TEXT as the value of a rule with NAMES, and makes it canonical. */
@@ -155,21 +154,20 @@ static int parse_value(const struct rules *rules, const struct ph_rule_name *nam
 static int check_new(const struct rules *rules, const struct ph_rule_name *names)
 {
     struct ph_accounts *accounts = rules->job.admin->accounts;
-    int result = PH_OK;
     if (rules->type->needs_sending && !ph_accounts_can_send(accounts)) {
         return ph_fail(rules->job.err, PH_EDENIED, "this rule needs sending, but outbound.mode is off");
     }
-    for (unsigned part = 0; result == PH_OK && part < PH_RULE_VALUE; part++) {
-        result = rules->type->fields[part].name == NULL
-                     ? PH_OK
-                     : check_name(rules, &rules->type->fields[part], &names[part]);
+    for (unsigned part = 0; part < PH_RULE_VALUE; part++) {
+        if (rules->type->fields[part].name != NULL) {
+            PH_TRY(check_name(rules, &rules->type->fields[part], &names[part]));
+        }
     }
     /* A step for a domain may change its isolation or its customer. */
-    return result == PH_OK && (rules->type->kind == PH_RULE_SEND_AS || rules->type->kind == PH_RULE_DEPUTY) &&
+    return (rules->type->kind == PH_RULE_SEND_AS || rules->type->kind == PH_RULE_DEPUTY) &&
                    json_array_size(rules->plan->steps[PH_PHASE_DOMAINS]) == 0
                ? ph_domains_check_together(accounts, names[PH_RULE_SUBJECT].text, names[PH_RULE_KEY].text,
                                            rules->job.err)
-               : result;
+               : PH_OK;
 }
 
 static bool read_rule(const struct rules *rules, const json_t *node, struct ph_rule_name *out_names,
@@ -307,7 +305,7 @@ static void add_all(struct rules *rules)
 /* The shortest retention rule goes first, so that no mail is under it once its exemption is gone. */
 static void prune(struct rules *rules)
 {
-    PH_ARRAY(struct ph_provision_rule) unwanted = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_provision_rule) unwanted = {0};
     for (const struct ph_provision_rule *rule = rules->stored.items;
          rule < rules->stored.items + rules->stored.count; rule++) {
         if (ph_set_has(rules->seen, identity_of(rules, rule))) {
@@ -334,7 +332,6 @@ static void prune(struct rules *rules)
             identity_of(rules, &unwanted.items[i]), identity_of(rules, shorter));
         ph_array_push(&rules->after, unwanted.items[i]);
     }
-    ph_array_fini(&unwanted);
 }
 
 static void plan_type(struct ph_provision_plan *plan, const struct ph_rule_type *type, const json_t *list)

@@ -128,7 +128,7 @@ static int read_record(struct ph_operation *op, const char *user, const struct p
                        const char **out_text)
 {
     const struct ph_account_job job = ph_op_account_job(op, ph_bytes_str(user));
-    json_t *shown = NULL;
+    json_auto_t *shown = NULL;
     const int result = ph_account_show_kind(&job, setting->source, &shown);
     const char *last = strrchr(setting->key, '_');
     const json_t *value = json_is_object(shown) ? json_object_get(shown, setting->key) : shown;
@@ -140,7 +140,6 @@ static int read_record(struct ph_operation *op, const char *user, const struct p
     } else if (json_is_true(value)) {
         *out_text = "yes";
     }
-    json_decref(shown);
     return result;
 }
 

@@ -3,6 +3,7 @@
 #include "admin/core/queue_rights.h"
 #include "admin/operations/queue/queue-private.h"
 #include "base/future.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/outgoing/sending.h"
@@ -264,12 +265,11 @@ static int apply_to_ids(struct run *run, const struct ph_uuid *ids, size_t count
 static int apply_to_matches(struct run *run)
 {
     struct ph_op_queue_cursor cursor = {0};
-    int result = PH_OK;
-    while (result == PH_OK && !cursor.is_at_end) {
-        result = ph_op_queue_next_page(run->op, &run->filter, &cursor, choose, run);
-        result = result == PH_OK ? apply_batch(run) : result;
+    while (!cursor.is_at_end) {
+        PH_TRY(ph_op_queue_next_page(run->op, &run->filter, &cursor, choose, run));
+        PH_TRY(apply_batch(run));
     }
-    return result;
+    return PH_OK;
 }
 
 static int read_selection(struct run *run, struct ph_uuid **out_ids, size_t *out_count)
@@ -278,14 +278,14 @@ static int read_selection(struct run *run, struct ph_uuid **out_ids, size_t *out
     struct ph_operation *op = run->op;
     const bool has_all = json_is_true(json_object_get(op->request->arguments, "all"));
     run->has_ids = json_object_get(op->request->arguments, "id") != NULL;
-    int result = ph_op_queue_filter(op, &run->filter);
-    if (result == PH_OK && (run->has_ids ? has_all : !has_all && !run->filter.has_conditions)) {
+    PH_TRY(ph_op_queue_filter(op, &run->filter));
+    if (run->has_ids ? has_all : !has_all && !run->filter.has_conditions) {
         return ph_fail(
             op->err, PH_EINVALID,
             "%s: expected either message ids, or --all, --user, --sender, --recipient, --domain or --state",
             op->request->operation);
     }
-    return result == PH_OK && run->has_ids ? ph_op_ids(op, "id", IDS_MAX, out_ids, out_count) : result;
+    return run->has_ids ? ph_op_ids(op, "id", IDS_MAX, out_ids, out_count) : PH_OK;
 }
 
 static int act(struct ph_operation *op, enum ph_queue_action action)

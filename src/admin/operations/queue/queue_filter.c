@@ -6,6 +6,7 @@
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "admin/operations/permission.h"
+#include "base/local.h"
 #include "delivery/expand/queued_names.h"
 
 int ph_op_queue_check(struct ph_operation *op)
@@ -35,12 +36,12 @@ static int read_condition(struct ph_operation *op, const char *key, struct ph_op
         return PH_OK;
     }
     filter->has_conditions = true;
-    int result = ph_op_text(op, key, out_value);
-    if (result == PH_OK && out_value->len == 0) {
+    PH_TRY(ph_op_text(op, key, out_value));
+    if (out_value->len == 0) {
         return ph_fail(op->err, PH_EINVALID, "%s: expected a value, found an empty text%s", key,
                        strcmp(key, "sender") == 0 ? "; the null sender is <>" : "");
     }
-    return result;
+    return PH_OK;
 }
 
 /* Removes the angle brackets of "<user@example.org>". */
@@ -86,12 +87,10 @@ const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_q
         return NULL;
     }
     if (ph_queue_account(message)[0] != '\0') {
-        struct ph_arena arena;
+        PH_LOCAL_ARENA(arena);
         struct ph_bytes user = {0};
-        ph_arena_init(&arena, 0);
         (void)ph_queued_owner(op->admin->accounts, message, &arena, &user);
         refusal = ph_admin_mail_refusal(op->admin, grant, user);
-        ph_arena_fini(&arena);
         return refusal;
     }
     if (ph_op_queue_is_of_own_domain(grant, op->admin->accounts, message)) {
@@ -149,19 +148,16 @@ static bool has_moved_to_domain(const struct ph_op_queue_filter *filter,
                                 const struct ph_queue_message *message)
 {
     const struct ph_bytes owner = ph_bytes_str(ph_queue_owner(message));
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes domain = PH_BYTES("");
     struct ph_bytes user = {0};
-    ph_arena_init(&arena, 0);
     if (ph_bytes_starts(owner, PH_BYTES("@"))) {
         domain = ph_domain_follow(ph_accounts_states(filter->accounts), ph_domain_of(owner),
                                   message->queued_us, &arena);
     } else if (ph_queued_owner(filter->accounts, message, &arena, &user)) {
         domain = ph_domain_of(user);
     }
-    const bool has_moved = domain.len > 0 && ph_bytes_ieq(domain, ph_bytes_from(filter->user, 1));
-    ph_arena_fini(&arena);
-    return has_moved;
+    return domain.len > 0 && ph_bytes_ieq(domain, ph_bytes_from(filter->user, 1));
 }
 
 /* A message belongs to the account that submitted it, and to its owner. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `queue lanes` and `queue takeover`: which server owns which part of the outbound queue on Cassandra. */
 #include "admin/operations/queue/queue-private.h"
+#include "base/local.h"
 #include "queue/cassandra/lanes.h"
 
 static int list_lane(const struct ph_queue_lane *lane, void *ctx, struct ph_error *err)
@@ -17,24 +18,17 @@ static int list_lane(const struct ph_queue_lane *lane, void *ctx, struct ph_erro
 
 int ph_op_queue_lanes(struct ph_operation *op)
 {
-    int result = ph_op_queue_check(op);
-    return result == PH_OK ? ph_queue_lanes_list(op->admin->queue, list_lane, op, op->err) : result;
+    PH_TRY(ph_op_queue_check(op));
+    return ph_queue_lanes_list(op->admin->queue, list_lane, op, op->err);
 }
 
 int ph_op_queue_takeover(struct ph_operation *op)
 {
     struct ph_bytes datacenter = {0};
     unsigned lanes = 0;
-    int result = ph_op_queue_check(op);
-    if (result == PH_OK) {
-        result = ph_op_text(op, "datacenter", &datacenter);
-    }
-    if (result == PH_OK) {
-        result =
-            ph_queue_lanes_assign(op->admin->queue, ph_arena_strdup(&op->arena, datacenter), &lanes, op->err);
-    }
-    if (result == PH_OK) {
-        json_object_set_new(op->result, "lanes", json_integer(lanes));
-    }
-    return result;
+    PH_TRY(ph_op_queue_check(op));
+    PH_TRY(ph_op_text(op, "datacenter", &datacenter));
+    PH_TRY(ph_queue_lanes_assign(op->admin->queue, ph_arena_strdup(&op->arena, datacenter), &lanes, op->err));
+    json_object_set_new(op->result, "lanes", json_integer(lanes));
+    return PH_OK;
 }

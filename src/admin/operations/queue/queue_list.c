@@ -6,6 +6,7 @@
 #include "admin/core/queue_rights.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/queue/queue-private.h"
+#include "base/local.h"
 #include "delivery/expand/queued_names.h"
 #include "mime/header.h"
 
@@ -72,9 +73,8 @@ static json_t *message_item(const struct ph_op_queue_filter *filter, const struc
 {
     struct ph_accounts *accounts = filter->accounts;
     const uint64_t now_us = filter->now_us;
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_bytes user;
-    ph_arena_init(&arena, 0);
     const bool exists = ph_queued_user(accounts, message, &arena, &user);
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&message->id, id);
@@ -104,7 +104,6 @@ static json_t *message_item(const struct ph_op_queue_filter *filter, const struc
         json_object_set_new(item, "origin", json_string(ph_entry_info(message->origin.entry)->name));
         json_object_set_new(item, "trace", text_of(message->origin.trace));
     }
-    ph_arena_fini(&arena);
     return item;
 }
 
@@ -187,15 +186,14 @@ static int describe(const struct ph_queue_message *message, const char *owner, v
 
 static int add_header(struct ph_operation *op, const struct ph_uuid *id)
 {
-    struct ph_buf content = PH_BUF(HEADER_BYTES_MAX);
-    int result = ph_queue_get_content(op->admin->queue, id, HEADER_BYTES_MAX, &content, op->err);
+    PH_LOCAL_BUF(content, HEADER_BYTES_MAX);
+    const int result = ph_queue_get_content(op->admin->queue, id, HEADER_BYTES_MAX, &content, op->err);
     if (result == PH_OK) {
         struct ph_header_end end = {0};
         ph_header_end_feed(&end, ph_buf_view(&content));
         size_t len = end.is_found ? (size_t)end.offset - 2 : content.len;
         json_object_set_new(op->result, "header", ph_op_string(ph_bytes_first(ph_buf_view(&content), len)));
     }
-    ph_buf_fini(&content);
     return result == PH_ECORRUPT ? PH_OK : result; /* the envelope of a damaged message is still shown */
 }
 

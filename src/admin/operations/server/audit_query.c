@@ -9,6 +9,7 @@
 #include "admin/core/time_range.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
+#include "base/local.h"
 #include "db/trusted_date.h"
 #include "store/audit_record.h"
 
@@ -186,22 +187,16 @@ static int read_range(struct ph_operation *op, struct ph_audit_walk *walk)
 
 static int read_filters(struct ph_operation *op, struct query *query)
 {
-    int result = ph_op_text_or(op, "user", PH_BYTES(""), &query->user);
+    const int result = ph_op_text_or(op, "user", PH_BYTES(""), &query->user);
     query->subject = ph_op_subject_of(op->admin, query->user, &op->arena);
-    if (result == PH_OK) {
-        result = ph_op_text_or(op, "actor", PH_BYTES(""), &query->actor);
+    PH_TRY(result);
+    PH_TRY(ph_op_text_or(op, "actor", PH_BYTES(""), &query->actor));
+    PH_TRY(ph_op_text_or(op, "operation", PH_BYTES(""), &query->operation));
+    PH_TRY(ph_op_text_or(op, "type", PH_BYTES(""), &query->type));
+    if (query->type.len > 0 && !ph_bytes_has_word(PH_BYTES("change read access"), query->type)) {
+        return ph_fail(op->err, PH_EINVALID, "type: expected change, read or access");
     }
-    if (result == PH_OK) {
-        result = ph_op_text_or(op, "operation", PH_BYTES(""), &query->operation);
-    }
-    if (result == PH_OK) {
-        result = ph_op_text_or(op, "type", PH_BYTES(""), &query->type);
-    }
-    if (result == PH_OK && query->type.len > 0 &&
-        !ph_bytes_has_word(PH_BYTES("change read access"), query->type)) {
-        result = ph_fail(op->err, PH_EINVALID, "type: expected change, read or access");
-    }
-    return result == PH_OK ? ph_op_number_or(op, "limit", UINT_MAX, UINT_MAX, &query->left) : result;
+    return ph_op_number_or(op, "limit", UINT_MAX, UINT_MAX, &query->left);
 }
 
 int ph_op_audit(struct ph_operation *op)
@@ -216,9 +211,7 @@ int ph_op_audit(struct ph_operation *op)
     }
     struct query query = {.op = op};
     struct ph_audit_walk walk = {.each = take_record, .ctx = &query};
-    int result = read_filters(op, &query);
-    if (result == PH_OK) {
-        result = read_range(op, &walk);
-    }
-    return result == PH_OK && query.left > 0 ? ph_store_audit_walk(op->admin->db, &walk, op->err) : result;
+    PH_TRY(read_filters(op, &query));
+    PH_TRY(read_range(op, &walk));
+    return query.left > 0 ? ph_store_audit_walk(op->admin->db, &walk, op->err) : PH_OK;
 }

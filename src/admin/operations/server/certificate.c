@@ -3,6 +3,7 @@
 #include "acme/acme.h"
 #include "acme/x509.h"
 #include "admin/operations/functions.h"
+#include "base/local.h"
 #include "db/optional.h"
 
 static json_t *date_or_null(const json_t *row, const char *key)
@@ -27,10 +28,8 @@ static int select_rows(struct ph_operation *op, json_t **out_rows)
 {
     struct ph_bytes text = {0};
     *out_rows = NULL;
-    int result = ph_op_text_or(op, "name", text, &text);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_op_text_or(op, "name", text, &text));
+    int result = PH_OK;
     if (text.len == 0) {
         result = ph_acme_state_list(op->admin->db, PH_ACME_CERTIFICATE, out_rows, op->err);
         return result == PH_EINVALID && !ph_db_has_table(op->admin->db, "acmestate") ? PH_OK : result;
@@ -44,8 +43,8 @@ static int select_rows(struct ph_operation *op, json_t **out_rows)
     if (row != NULL) {
         *out_rows = json_pack("{s:o}", name, row);
     } else if (result == PH_OK) {
-        result = ph_fail(op->err, PH_ENOTFOUND, "no ACME certificate for %.150s; add the name to acme.names",
-                         name);
+        return ph_fail(op->err, PH_ENOTFOUND, "no ACME certificate for %.150s; add the name to acme.names",
+                       name);
     }
     return result;
 }
@@ -53,14 +52,12 @@ static int select_rows(struct ph_operation *op, json_t **out_rows)
 static int for_rows(struct ph_operation *op,
                     int (*each)(struct ph_operation *op, const char *name, const json_t *row))
 {
-    json_t *rows = NULL;
-    int result = select_rows(op, &rows);
-    for (void *at = json_object_iter(rows); result == PH_OK && at != NULL;
-         at = json_object_iter_next(rows, at)) {
-        result = each(op, json_object_iter_key(at), json_object_iter_value(at));
+    json_auto_t *rows = NULL;
+    PH_TRY(select_rows(op, &rows));
+    for (void *at = json_object_iter(rows); at != NULL; at = json_object_iter_next(rows, at)) {
+        PH_TRY(each(op, json_object_iter_key(at), json_object_iter_value(at)));
     }
-    json_decref(rows);
-    return result;
+    return PH_OK;
 }
 
 static int list_one(struct ph_operation *op, const char *name, const json_t *row)
@@ -77,14 +74,9 @@ static int renew_one(struct ph_operation *op, const char *name, const json_t *ro
 {
     (void)row;
     struct ph_bytes selected = {0};
-    int result = ph_op_text_or(op, "name", selected, &selected);
-    if (result != PH_OK) {
-        return result;
-    }
-    json_t *request = json_pack("{s:b}", "skips_lookup", selected.len > 0);
-    result = ph_acme_state_set(op->admin->db, PH_ACME_REQUEST, name, request, op->err);
-    json_decref(request);
-    return result;
+    PH_TRY(ph_op_text_or(op, "name", selected, &selected));
+    json_auto_t *request = json_pack("{s:b}", "skips_lookup", selected.len > 0);
+    return ph_acme_state_set(op->admin->db, PH_ACME_REQUEST, name, request, op->err);
 }
 
 int ph_op_certificate_renew(struct ph_operation *op)

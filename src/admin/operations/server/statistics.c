@@ -5,6 +5,7 @@
 #include "account/domain_tenure.h"
 #include "admin/operations/functions.h"
 #include "auth/grant.h"
+#include "base/local.h"
 
 static json_t *describe(const struct ph_statistics_period *periods, size_t count)
 {
@@ -27,15 +28,13 @@ static struct ph_bytes keys_of(struct ph_operation *op, struct ph_bytes domains)
     if (!ph_grant_is_limited(op->request->grant)) {
         return domains;
     }
-    struct ph_buf list = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(list, SIZE_MAX);
     while (domains.len > 0) {
         ph_buf_str(&list, list.len > 0 ? " " : "");
         ph_buf_bytes(&list,
                      ph_domain_tenure_key(op->admin->accounts, ph_bytes_next_word(&domains), &op->arena));
     }
-    const struct ph_bytes keys = ph_arena_bytes(&op->arena, ph_buf_view(&list));
-    ph_buf_fini(&list);
-    return keys;
+    return ph_arena_bytes(&op->arena, ph_buf_view(&list));
 }
 
 int ph_op_statistics(struct ph_operation *op)
@@ -44,16 +43,12 @@ int ph_op_statistics(struct ph_operation *op)
     const bool has_domain = json_object_get(op->request->arguments, "domain") != NULL;
     struct ph_bytes domains = ph_grant_is_limited(grant) ? grant->domains : PH_BYTES("");
     struct ph_statistics_report report;
-    int result = has_domain ? ph_op_domain(op, &domains) : PH_OK;
-    if (result == PH_OK) {
-        result = ph_statistics_read(ph_deliveries_statistics(op->admin->deliveries), keys_of(op, domains),
-                                    &report, op->err);
-    }
-    if (result == PH_OK) {
-        json_object_update_new(op->result, json_pack("{s:o, s:o, s:o}", "domain",
-                                                     has_domain ? ph_op_string(domains) : json_null(),
-                                                     "hours", describe(report.hours, PH_STATISTICS_HOURS),
-                                                     "days", describe(report.days, PH_STATISTICS_DAYS)));
-    }
-    return result;
+    PH_TRY(has_domain ? ph_op_domain(op, &domains) : PH_OK);
+    PH_TRY(ph_statistics_read(ph_deliveries_statistics(op->admin->deliveries), keys_of(op, domains), &report,
+                              op->err));
+    json_object_update_new(op->result, json_pack("{s:o, s:o, s:o}", "domain",
+                                                 has_domain ? ph_op_string(domains) : json_null(), "hours",
+                                                 describe(report.hours, PH_STATISTICS_HOURS), "days",
+                                                 describe(report.days, PH_STATISTICS_DAYS)));
+    return PH_OK;
 }

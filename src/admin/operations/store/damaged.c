@@ -3,6 +3,7 @@
 
 #include "admin/operations/functions.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "task/check/scrub.h"
 
 static json_t *id_to_json(const struct ph_uuid *id)
@@ -65,16 +66,16 @@ int ph_op_check_damaged(struct ph_operation *op)
 {
     struct ph_damaged_scan scan = {0};
     struct ph_check_counts counts = {0};
-    int result = require_segments(op);
-    result = result == PH_OK && ph_op_flag(op, "verify") ? verify_all(op, &counts) : result;
-    while (result == PH_OK && scan.part != PH_DAMAGED_END) {
-        result = ph_damaged_scan_step(op->admin->db, op->admin->blobs, &scan, op->err);
-        for (size_t i = 0; result == PH_OK && i < scan.count; i++) {
-            result = ph_op_item(op, ph_damaged_to_json(&scan.found[i]));
+    PH_TRY(require_segments(op));
+    PH_TRY(ph_op_flag(op, "verify") ? verify_all(op, &counts) : PH_OK);
+    while (scan.part != PH_DAMAGED_END) {
+        PH_TRY(ph_damaged_scan_step(op->admin->db, op->admin->blobs, &scan, op->err));
+        for (size_t i = 0; i < scan.count; i++) {
+            PH_TRY(ph_op_item(op, ph_damaged_to_json(&scan.found[i])));
         }
-        result = result == PH_OK ? report_progress(&counts, op, op->err) : result;
+        PH_TRY(report_progress(&counts, op, op->err));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- check replace ---- */
@@ -103,8 +104,7 @@ int ph_op_check_replace(struct ph_operation *op)
     if (!ph_damaged_from_json(arguments, &message)) {
         return ph_fail(op->err, PH_EINVALID, "expected a message id");
     }
-    const int result = require_segments(op);
-    return result == PH_OK ? ph_admin_replace_content(op->admin, &message, op->request->content,
-                                                      ph_json_text_or_empty(arguments, "source"), op->err)
-                           : result;
+    PH_TRY(require_segments(op));
+    return ph_admin_replace_content(op->admin, &message, op->request->content,
+                                    ph_json_text_or_empty(arguments, "source"), op->err);
 }

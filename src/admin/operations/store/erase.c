@@ -14,6 +14,7 @@
 #include "admin/account/account_data.h"
 #include "admin/core/time_range.h"
 #include "admin/health/erasure_state.h"
+#include "base/local.h"
 #include "db/trusted_date.h"
 #include "mailbox/user/uploads.h"
 #include "net/stopping.h"
@@ -131,9 +132,8 @@ static int expire_uploads_of(struct ph_bytes user, void *ctx)
 {
     struct expiring *expiring = ctx;
     struct ph_operation *op = expiring->erasure->op;
-    const int result =
-        ph_uploads_expire(op->admin->mailboxes, user, expiring->before_ms, &expiring->totals, op->err);
-    return result == PH_OK ? on_worked(expiring->erasure, USER_BYTES, op->err) : result;
+    PH_TRY(ph_uploads_expire(op->admin->mailboxes, user, expiring->before_ms, &expiring->totals, op->err));
+    return on_worked(expiring->erasure, USER_BYTES, op->err);
 }
 
 /* An expired upload otherwise stays until its user's next one. */
@@ -148,17 +148,17 @@ static int erase_uploads(struct ph_erasure *erasure)
     struct expiring expiring = {erasure, before_ms, {0}};
     ph_op_warn_of_clock(op);
     erasure->place = "uploads";
-    int result = ph_user_list(op->admin->accounts, PH_BYTES(""), expire_uploads_of, &expiring, op->err);
-    if (result == PH_OK && expiring.totals.removed > 0) {
-        result = ph_erasure_report(erasure, PH_ERASE_DONE, "%llu JMAP uploads",
-                                   (unsigned long long)expiring.totals.removed);
+    PH_TRY(ph_user_list(op->admin->accounts, PH_BYTES(""), expire_uploads_of, &expiring, op->err));
+    if (expiring.totals.removed > 0) {
+        PH_TRY(ph_erasure_report(erasure, PH_ERASE_DONE, "%llu JMAP uploads",
+                                 (unsigned long long)expiring.totals.removed));
     }
-    if (result == PH_OK && expiring.totals.kept > 0) {
-        result = ph_erasure_report(erasure, PH_ERASE_KEPT,
-                                   "%llu JMAP uploads are less than a day old; --force removes them",
-                                   (unsigned long long)expiring.totals.kept);
+    if (expiring.totals.kept > 0) {
+        return ph_erasure_report(erasure, PH_ERASE_KEPT,
+                                 "%llu JMAP uploads are less than a day old; --force removes them",
+                                 (unsigned long long)expiring.totals.kept);
     }
-    return result;
+    return PH_OK;
 }
 
 static bool has_entries(const char *path)
@@ -195,9 +195,9 @@ static int erase_directory(struct ph_erasure *erasure, const char *name, const c
         return ph_erasure_report(erasure, PH_ERASE_LEFT,
                                  "%s has %s: move them away, or remove them with --force", path, contents);
     }
-    int result = erasure->is_dry_run ? PH_OK : ph_backup_remove_tree(path, op->err);
-    result = result == PH_OK ? ph_backup_sync_directory(op->admin->data_dir, op->err) : result;
-    return result == PH_OK ? ph_erasure_report(erasure, PH_ERASE_DONE, "%s", path) : result;
+    PH_TRY(erasure->is_dry_run ? PH_OK : ph_backup_remove_tree(path, op->err));
+    PH_TRY(ph_backup_sync_directory(op->admin->data_dir, op->err));
+    return ph_erasure_report(erasure, PH_ERASE_DONE, "%s", path);
 }
 
 static int report_kept(struct ph_erasure *erasure)
@@ -235,14 +235,13 @@ static int read_arguments(struct ph_erasure *erasure)
     erasure->is_dry_run = ph_op_flag(op, "dry-run");
     erasure->is_forced = ph_op_flag(op, "force");
     erasure->source_ms = (uint64_t)json_integer_value(json_object_get(op->request->arguments, "source_ms"));
-    int result = ph_op_number_or(op, "rate", ROWS_PER_SECOND, RATE_MAX, &erasure->rows_per_second);
-    result =
-        result == PH_OK ? ph_op_age_or(op, "hours", AGE_HOURS, AGE_HOURS_MAX, &erasure->age_hours) : result;
-    if (result == PH_OK && erasure->age_hours == 0) {
+    PH_TRY(ph_op_number_or(op, "rate", ROWS_PER_SECOND, RATE_MAX, &erasure->rows_per_second));
+    PH_TRY(ph_op_age_or(op, "hours", AGE_HOURS, AGE_HOURS_MAX, &erasure->age_hours));
+    if (erasure->age_hours == 0) {
         return ph_fail(op->err, PH_EINVALID,
                        "--age: expected at least 1 hour; newer content may belong to a delivery in progress");
     }
-    return result;
+    return PH_OK;
 }
 
 /* An erasure that is running may have passed what was deleted since, so this one follows it. */
@@ -264,10 +263,10 @@ static int record(const struct ph_erasure *erasure, uint64_t started_ms)
 {
     struct ph_operation *op = erasure->op;
     struct ph_erasure_state state;
-    const int result = ph_erasure_state_get(op->admin->db, &state, op->err);
+    PH_TRY(ph_erasure_state_get(op->admin->db, &state, op->err));
     state = (struct ph_erasure_state){started_ms, erasure->source_ms,
                                       erasure->left == 0 ? started_ms : state.complete_ms};
-    return result == PH_OK ? ph_erasure_state_set(op->admin->db, &state, op->err) : result;
+    return ph_erasure_state_set(op->admin->db, &state, op->err);
 }
 
 static int erase_all(struct ph_erasure *erasure)
@@ -277,16 +276,14 @@ static int erase_all(struct ph_erasure *erasure)
     const uint64_t started_ms = ph_real_us(admin->clock) / 1000;
     int result = ph_account_learn_changes(admin, op->err);
     erasure->has_holds = ph_holds_of(admin->accounts, PH_BYTES(""), &op->arena) != NULL;
-    result =
-        result == PH_OK ? erase_directory(erasure, "lost", "mail that was saved after lost commits") : result;
-    result = result == PH_OK ? erase_directory(erasure, "transfer", "account exports") : result;
-    result = result == PH_OK ? ph_erasure_report_queue(erasure) : result;
-    result = result == PH_OK ? erase_uploads(erasure) : result;
-    if (result == PH_OK) {
-        result = ph_db_traits(admin->db)->is_local ? ph_erasure_run_local(erasure)
-                                                   : ph_erasure_run_cluster(erasure);
-    }
-    if (result == PH_OK && !erasure->is_dry_run && !erasure->is_incomplete) {
+    PH_TRY(result);
+    PH_TRY(erase_directory(erasure, "lost", "mail that was saved after lost commits"));
+    PH_TRY(erase_directory(erasure, "transfer", "account exports"));
+    PH_TRY(ph_erasure_report_queue(erasure));
+    PH_TRY(erase_uploads(erasure));
+    PH_TRY(ph_db_traits(admin->db)->is_local ? ph_erasure_run_local(erasure)
+                                             : ph_erasure_run_cluster(erasure));
+    if (!erasure->is_dry_run && !erasure->is_incomplete) {
         result = record(erasure, started_ms);
         ph_log_event(admin->log, PH_LOG_INFO, "erased", "read %llu bytes",
                      (unsigned long long)erasure->read_bytes);

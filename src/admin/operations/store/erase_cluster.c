@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Removes orphaned content from Cassandra or S3, and reports what only their operators can remove. */
 #include "admin/operations/store/erase.h"
+#include "base/local.h"
 #include "task/repair/orphans.h"
 
 enum { HOUR_SECONDS = 3600 };
@@ -35,30 +36,26 @@ static int remove_orphans(struct ph_erasure *erasure)
         return ph_erasure_report(erasure, PH_ERASE_DONE,
                                  "`posthouse remove-orphaned-content --dry-run` lists it");
     }
-    int result = ph_repair_run(&ph_repair_orphans, &options, &counts, op->err);
+    PH_TRY(ph_repair_run(&ph_repair_orphans, &options, &counts, op->err));
     /* The interrupted run began earlier, so the content that it had passed may have become orphaned since. */
-    if (result == PH_OK && counts.was_resumed) {
+    if (counts.was_resumed) {
         const uint64_t removed = counts.repaired;
-        result = ph_repair_run(&ph_repair_orphans, &options, &counts, op->err);
+        PH_TRY(ph_repair_run(&ph_repair_orphans, &options, &counts, op->err));
         counts.repaired += removed;
     }
-    return result == PH_OK
-               ? ph_erasure_report(erasure, PH_ERASE_DONE, "%llu orphaned blobs older than %u hours",
-                                   (unsigned long long)counts.repaired, erasure->age_hours)
-               : result;
+    return ph_erasure_report(erasure, PH_ERASE_DONE, "%llu orphaned blobs older than %u hours",
+                             (unsigned long long)counts.repaired, erasure->age_hours);
 }
 
 static int report_sstables(struct ph_erasure *erasure)
 {
     uint64_t seconds = 0;
     erasure->place = "sstables";
-    const int result = ph_db_grace_seconds(erasure->op->admin->db, &seconds, erasure->op->err);
-    return result == PH_OK
-               ? ph_erasure_report(erasure, PH_ERASE_KEPT,
-                                   "deleted rows until they are compacted, and their keys for at least "
-                                   "%llu seconds (gc_grace_seconds); see docs/tasks/erasure.md",
-                                   (unsigned long long)seconds)
-               : result;
+    PH_TRY(ph_db_grace_seconds(erasure->op->admin->db, &seconds, erasure->op->err));
+    return ph_erasure_report(erasure, PH_ERASE_KEPT,
+                             "deleted rows until they are compacted, and their keys for at least "
+                             "%llu seconds (gc_grace_seconds); see docs/tasks/erasure.md",
+                             (unsigned long long)seconds);
 }
 
 int ph_erasure_run_cluster(struct ph_erasure *erasure)
@@ -74,13 +71,13 @@ int ph_erasure_run_cluster(struct ph_erasure *erasure)
         {"text-index", "signatures that were not removed with their message, for up to 90 days", false},
         {"s3", "earlier object versions, until the bucket's lifecycle rule removes them", true},
     };
-    int result = remove_orphans(erasure);
-    result = result == PH_OK ? report_sstables(erasure) : result;
-    for (size_t i = 0; result == PH_OK && i < sizeof kept / sizeof kept[0]; i++) {
+    PH_TRY(remove_orphans(erasure));
+    PH_TRY(report_sstables(erasure));
+    for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
         erasure->place = kept[i].place;
         if (!kept[i].is_of_bucket || erasure->op->admin->erasure.has_bucket) {
-            result = ph_erasure_report(erasure, PH_ERASE_KEPT, "%s", kept[i].detail);
+            PH_TRY(ph_erasure_report(erasure, PH_ERASE_KEPT, "%s", kept[i].detail));
         }
     }
-    return result;
+    return PH_OK;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Erases the files of the embedded store. */
 #include "admin/operations/store/erase.h"
+#include "base/local.h"
 #include "blob/segment/erase.h"
 #include "mailbox/fts/erase.h"
 
@@ -23,13 +24,11 @@ static int erase_segments(struct ph_erasure *erasure)
                                           .on_left = on_left,
                                           .ctx = erasure};
     erasure->place = "segments";
-    const int result = ph_segment_store_erase(op->admin->blobs, &segments, op->err);
-    return result == PH_OK ? ph_erasure_report(erasure, PH_ERASE_DONE,
-                                               "%llu dead bytes in %llu segments, beside %llu live bytes",
-                                               (unsigned long long)segments.dead_bytes,
-                                               (unsigned long long)segments.segments,
-                                               (unsigned long long)segments.live_bytes)
-                           : result;
+    PH_TRY(ph_segment_store_erase(op->admin->blobs, &segments, op->err));
+    return ph_erasure_report(erasure, PH_ERASE_DONE,
+                             "%llu dead bytes in %llu segments, beside %llu live bytes",
+                             (unsigned long long)segments.dead_bytes, (unsigned long long)segments.segments,
+                             (unsigned long long)segments.live_bytes);
 }
 
 static int report_wiped(struct ph_erasure *erasure, int result, uint64_t bytes)
@@ -66,7 +65,7 @@ static int erase_text_index(struct ph_erasure *erasure)
 /* The database comes first, because its wipe checks it: compaction trusts the rows when it decides what is dead. */
 int ph_erasure_run_local(struct ph_erasure *erasure)
 {
-    int result = erasure->is_dry_run ? PH_OK : erase_database(erasure);
-    result = result == PH_OK ? erase_segments(erasure) : result;
-    return result == PH_OK && !erasure->is_dry_run ? erase_text_index(erasure) : result;
+    PH_TRY(erasure->is_dry_run ? PH_OK : erase_database(erasure));
+    PH_TRY(erase_segments(erasure));
+    return !erasure->is_dry_run ? erase_text_index(erasure) : PH_OK;
 }

@@ -4,6 +4,7 @@
 #include "account/identity.h"
 #include "admin/operations/queue/queue-private.h"
 #include "admin/operations/store/erase.h"
+#include "base/local.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/policy.h"
@@ -73,22 +74,20 @@ static int count_message(const struct ph_queue_message *message, const char *own
 /* Mail that is not on hold leaves the queue without an administrator. A message may have other recipients, so it needs a review. */
 static int report_all(struct ph_erasure *erasure, json_t *all, bool are_senders)
 {
-    int result = PH_OK;
-    for (void *at = json_object_iter(all); result == PH_OK && at != NULL;
-         at = json_object_iter_next(all, at)) {
+    for (void *at = json_object_iter(all); at != NULL; at = json_object_iter_next(all, at)) {
         const json_t *user = json_object_iter_value(at);
         const long long messages = json_integer_value(json_object_get(user, "messages"));
         const long long held = json_integer_value(json_object_get(user, "held"));
-        result = ph_erasure_report(
+        PH_TRY(ph_erasure_report(
             erasure, held > 0 ? PH_ERASE_LEFT : PH_ERASE_KEPT,
             "%lld message%s %s %.140s, %lld on hold: %s %.140s`", messages, messages == 1 ? "" : "s",
             are_senders ? "of the removed user" : "for the removed recipient",
             json_string_value(json_object_get(user, "name")), held,
             are_senders ? "remove with `posthouse queue delete --user"
                         : "delete or release what is in `posthouse queue list --recipient",
-            json_object_iter_key(at));
+            json_object_iter_key(at)));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_erasure_report_queue(struct ph_erasure *erasure)

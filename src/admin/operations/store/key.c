@@ -5,16 +5,17 @@
  */
 #include "admin/operations/store/key.h"
 
+#include "base/local.h"
 #include "store/key/key_row.h"
 
 static int read_row(struct ph_operation *op, struct ph_key_row *out_row)
 {
-    const int result = ph_key_row_read(op->admin->db, out_row, op->err);
-    return result == PH_OK && out_row->count == 0
+    PH_TRY(ph_key_row_read(op->admin->db, out_row, op->err));
+    return out_row->count == 0
                ? ph_fail(op->err, PH_EINVALID,
                          "the store is not encrypted: `posthouse store migrate` converts it (see "
                          "docs/tasks/encryption.md)")
-               : result;
+               : PH_OK;
 }
 
 /* Also writes an unchanged row: an earlier attempt may have reached only some datacenters. */
@@ -30,36 +31,33 @@ static int replace_row(struct ph_operation *op, const struct ph_key_row *before,
 int ph_op_key_list(struct ph_operation *op)
 {
     struct ph_key_row row;
-    int result = ph_key_row_read(op->admin->db, &row, op->err);
-    for (unsigned i = 0; result == PH_OK && i < row.count; i++) {
+    PH_TRY(ph_key_row_read(op->admin->db, &row, op->err));
+    for (unsigned i = 0; i < row.count; i++) {
         const char *fingerprint = row.slots[i].fingerprint;
         const bool is_used = strcmp(fingerprint, op->admin->master_key->fingerprint) == 0;
-        result = ph_op_item(op, json_pack("{s:s, s:s}", "fingerprint", fingerprint, "state",
-                                          is_used ? "in use" : "accepted"));
+        PH_TRY(ph_op_item(op, json_pack("{s:s, s:s}", "fingerprint", fingerprint, "state",
+                                        is_used ? "in use" : "accepted")));
     }
-    return result;
+    return PH_OK;
 }
 
 static int add_key(struct ph_operation *op, const struct ph_master_key *added)
 {
     const struct ph_master_key *current = op->admin->master_key;
     struct ph_key_row before = {0};
-    int result = read_row(op, &before);
+    PH_TRY(read_row(op, &before));
     struct ph_key_row after = before;
-    result = result == PH_OK ? ph_key_row_add(&after, current, added, op->err) : result;
-    if (result == PH_OK && strcmp(added->fingerprint, current->fingerprint) == 0) {
+    PH_TRY(ph_key_row_add(&after, current, added, op->err));
+    if (strcmp(added->fingerprint, current->fingerprint) == 0) {
         return ph_fail(op->err, PH_EINVALID, "%.120s holds the key that is already in use", added->path);
     }
-    result = result == PH_OK ? replace_row(op, &before, &after) : result;
-    if (result == PH_OK) {
-        json_object_set_new(op->result, "fingerprint", json_string(added->fingerprint));
-        ph_op_warn(op,
-                   ph_arena_printf(&op->arena,
+    PH_TRY(replace_row(op, &before, &after));
+    json_object_set_new(op->result, "fingerprint", json_string(added->fingerprint));
+    ph_op_warn(op, ph_arena_printf(&op->arena,
                                    "the old key still opens the store. Set store.encryption_key_file to the "
                                    "new file, restart every server, and run `posthouse key retire %s`",
                                    current->fingerprint));
-    }
-    return result;
+    return PH_OK;
 }
 
 int ph_op_key_rotate(struct ph_operation *op)
@@ -84,17 +82,13 @@ int ph_op_key_retire(struct ph_operation *op)
 {
     struct ph_bytes fingerprint = {0};
     struct ph_key_row before = {0};
-    int result = ph_op_text(op, "fingerprint", &fingerprint);
-    result = result == PH_OK ? read_row(op, &before) : result;
+    PH_TRY(ph_op_text(op, "fingerprint", &fingerprint));
+    PH_TRY(read_row(op, &before));
     struct ph_key_row after = before;
-    if (result == PH_OK) {
-        result = ph_key_row_remove(&after, op->admin->master_key, ph_arena_strdup(&op->arena, fingerprint),
-                                   op->err);
-    }
-    result = result == PH_OK ? replace_row(op, &before, &after) : result;
-    if (result == PH_OK) {
-        ph_op_warn(op, "keep the retired key as long as its backups. If it has leaked, only `posthouse store "
-                       "migrate` into a new store makes it useless");
-    }
-    return result;
+    PH_TRY(
+        ph_key_row_remove(&after, op->admin->master_key, ph_arena_strdup(&op->arena, fingerprint), op->err));
+    PH_TRY(replace_row(op, &before, &after));
+    ph_op_warn(op, "keep the retired key as long as its backups. If it has leaked, only `posthouse store "
+                   "migrate` into a new store makes it useless");
+    return PH_OK;
 }

@@ -61,7 +61,7 @@ static void put_lag(struct ph_scrape *scrape, enum ph_metric metric, const char 
 
 void ph_scrape_mirrors(struct ph_scrape *scrape, enum ph_metric metric)
 {
-    json_t *status = json_object();
+    json_auto_t *status = json_object();
     /* has_tasks: the store has answered in this scrape, so no second timeout is to be expected. */
     if (scrape->has_tasks && ph_mirrors_status(scrape->admin, status, &(struct ph_error){0}) == PH_OK) {
         const json_t *peers = json_object_get(status, "mirrors");
@@ -71,5 +71,4 @@ void ph_scrape_mirrors(struct ph_scrape *scrape, enum ph_metric metric)
             put_lag(scrape, metric, json_string_value(json_object_get(peer, "name")), peer);
         }
     }
-    json_decref(status);
 }

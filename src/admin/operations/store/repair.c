@@ -6,6 +6,7 @@
 #include "task/repair/repair.h"
 #include "admin/core/time_range.h"
 #include "admin/operations/functions.h"
+#include "base/local.h"
 #include "mailbox/counts/counts.h"
 #include "task/long_walk.h"
 #include "task/repair/fix_pop3.h"
@@ -209,8 +210,8 @@ static int job_init(struct job *job, struct ph_operation *op)
         .on_progress = on_progress,
         .ctx = job,
     };
-    int result = parse_pace(op, &job->options);
-    return result == PH_OK ? parse_age(op, &job->options) : result;
+    PH_TRY(parse_pace(op, &job->options));
+    return parse_age(op, &job->options);
 }
 
 /* Runs the next repair of JOB and adds its counts to the result of the operation. */
@@ -220,10 +221,7 @@ static int job_run(struct job *job, const struct ph_repair *repair)
     struct ph_repair_counts counts;
     options.recheck_ms = repair->has_fixed_recheck ? 0 : options.recheck_ms;
     job->repair = repair;
-    int result = ph_repair_run(repair, &options, &counts, job->op->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_repair_run(repair, &options, &counts, job->op->err));
     if (job->finished_count + 1 == job->repair_count) {
         const struct ph_op_progress progress = progress_of(job, &counts);
         ph_op_arrived(job->op, &progress);
@@ -245,14 +243,14 @@ int ph_op_repair(struct ph_operation *op)
         return ph_fail(op->err, PH_EBUG, "no such repair: %.60s", op->request->operation);
     }
     struct job job;
-    int result = job_init(&job, op);
-    result = result == PH_OK && repair->resumes_by_token ? parse_part(op, &job.options) : result;
-    result = result == PH_OK ? ph_repair_applies(repair, &job.options, op->err) : result;
-    if (result != PH_OK || op->is_rehearsal) {
-        return result;
+    PH_TRY(job_init(&job, op));
+    PH_TRY(repair->resumes_by_token ? parse_part(op, &job.options) : PH_OK);
+    PH_TRY(ph_repair_applies(repair, &job.options, op->err));
+    if (op->is_rehearsal) {
+        return PH_OK;
     }
     job.repair_count = 1;
-    result = job_run(&job, repair);
+    const int result = job_run(&job, repair);
     json_object_set_new(op->result, "resumed", json_boolean(job.finished.was_resumed));
     return result;
 }
@@ -295,8 +293,8 @@ static int recount_user(struct ph_bytes user, void *ctx)
     struct recounting *recounting = ctx;
     struct ph_operation *op = recounting->job->op;
     uint64_t messages = 0;
-    const int result = ph_counts_repair(op->admin->mailboxes, user, &messages, op->err);
-    return result == PH_OK ? ph_long_walk_pace(&recounting->walk, 1 + messages, op->err) : result;
+    PH_TRY(ph_counts_repair(op->admin->mailboxes, user, &messages, op->err));
+    return ph_long_walk_pace(&recounting->walk, 1 + messages, op->err);
 }
 
 /* Runs last, because a full count reads the listings that the repairs correct. */
@@ -309,13 +307,11 @@ static int recount(struct job *job)
                                              .tell = on_recount_progress,
                                              .ctx = job}};
     ph_long_walk_begin(&recounting.walk);
-    const int result = ph_user_list(op->admin->accounts, PH_BYTES(""), recount_user, &recounting, op->err);
-    if (result == PH_OK) {
-        job->finished_count++;
-        const struct ph_op_progress progress = progress_between_repairs(job);
-        ph_op_arrived(op, &progress);
-    }
-    return result;
+    PH_TRY(ph_user_list(op->admin->accounts, PH_BYTES(""), recount_user, &recounting, op->err));
+    job->finished_count++;
+    const struct ph_op_progress progress = progress_between_repairs(job);
+    ph_op_arrived(op, &progress);
+    return PH_OK;
 }
 
 int ph_op_check_keyspace(struct ph_operation *op)
@@ -331,9 +327,9 @@ int ph_op_check_keyspace(struct ph_operation *op)
         return ph_fail(op->err, PH_EINVALID, "check takes \"scrub\" only on the embedded store");
     }
     struct job job;
-    int result = job_init(&job, op);
-    if (result != PH_OK || op->is_rehearsal) {
-        return result;
+    PH_TRY(job_init(&job, op));
+    if (op->is_rehearsal) {
+        return PH_OK;
     }
     job.is_check = true;
     job.options.is_dry_run = job.options.is_dry_run || !has_flag(op, "repair");
@@ -345,9 +341,9 @@ int ph_op_check_keyspace(struct ph_operation *op)
     job.repair_count += recounts ? 1 : 0;
     json_object_update_new(op->result, json_pack("{s:i, s:i, s:i, s:i}", "mailboxes", 0, "messages", 0,
                                                  "contents", 0, "octets", 0));
-    for (size_t i = 0; result == PH_OK && ph_repairs[i] != NULL; i++) {
-        result = applies(&job, ph_repairs[i]) ? job_run(&job, ph_repairs[i]) : PH_OK;
+    for (size_t i = 0; ph_repairs[i] != NULL; i++) {
+        PH_TRY(applies(&job, ph_repairs[i]) ? job_run(&job, ph_repairs[i]) : PH_OK);
     }
-    result = result == PH_OK && recounts ? recount(&job) : result;
-    return result == PH_OK ? ph_op_check_accounts(op) : result;
+    PH_TRY(recounts ? recount(&job) : PH_OK);
+    return ph_op_check_accounts(op);
 }
