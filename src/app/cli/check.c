@@ -15,6 +15,7 @@
 #include "app/command/terminal.h"
 #include "base/array.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "migrate/store/fetch.h"
 #include "task/backup/backup.h"
 #include "task/backup/unpack.h"
@@ -57,38 +58,31 @@ static int show_progress(void *ctx, json_t *report, struct ph_error *err)
 static int list_damaged(struct repair *r, bool reads_all)
 {
     const struct ph_admin_sink sink = {.ctx = r, .item = note_damaged, .progress = show_progress};
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     r->damaged.count = 0;
-    const int result = ph_channel_ask(r->live, "check damaged", json_pack("{s:b}", "verify", reads_all), NULL,
-                                      &sink, &answer, r->err);
-    json_decref(answer);
-    return result;
+    return ph_channel_ask(r->live, "check damaged", json_pack("{s:b}", "verify", reads_all), NULL, &sink,
+                          &answer, r->err);
 }
 
 static int ask_channel(void *ctx, struct ph_bytes request, ph_migration_write *write, void *write_ctx,
                        struct ph_error *err)
 {
     const struct ph_admin_sink sink = {.ctx = write_ctx, .octets = write};
-    struct ph_spool content;
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
+    PH_LOCAL(ph_spool_fini) struct ph_spool content;
     ph_spool_init(&content, "", request.len, request.len);
-    int result = ph_spool_write(&content, request, err);
-    result = result == PH_OK ? ph_channel_ask(ctx, "store read", json_object(), &content, &sink, &answer, err)
-                             : result;
-    json_decref(answer);
-    ph_spool_fini(&content);
-    return result;
+    PH_TRY(ph_spool_write(&content, request, err));
+    return ph_channel_ask(ctx, "store read", json_object(), &content, &sink, &answer, err);
 }
 
 static int print_replaced(struct repair *r, const char *id, const char *generation)
 {
     json_t *text = generation == NULL ? json_string("copied out of a truncated segment")
                                       : json_sprintf("replaced from generation %s", generation);
-    json_t *item =
+    json_auto_t *item =
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o}", "kind", "content-damaged", "state", "repaired",
                   "user", "", "name", "", "mailbox", "", "message", id, "content", "", "text", text);
     const int result = r->output.item(r->output.ctx, item, r->err);
-    json_decref(item);
     r->replaced++;
     return result;
 }
@@ -99,11 +93,10 @@ static int replace(struct repair *r, const struct ph_damaged_message *message, s
     char id[PH_UUID_TEXT_LEN + 1];
     struct ph_error cause = {0};
     json_t *arguments = ph_damaged_to_json(message);
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     ph_uuid_format(&message->id, id);
     json_object_set_new(arguments, "source", json_string(generation == NULL ? "store" : "backup"));
     const int result = ph_channel_ask(r->live, "check replace", arguments, content, NULL, &answer, &cause);
-    json_decref(answer);
     if (result == PH_ECONFLICT) {
         ph_terminal_printf(stderr, "posthouse: warning: message %s: %s\n", id, cause.text);
     } else if (result == PH_OK) {
@@ -142,9 +135,9 @@ static int open_generation(struct repair *r, const char *generation, const char 
     struct ph_config idle = *r->config;
     idle.root = &root;
     root.store.compact_interval_seconds = INT32_MAX / 1000; /* compaction would copy borrowed segments */
-    int result = ph_side_store_remove(target, err);
-    result = result == PH_OK ? ph_backup_unpack_damaged(r->backup, generation, target, borrows, err) : result;
-    return result == PH_OK ? ph_side_store_open(store, &idle, target, '\0', err) : result;
+    PH_TRY(ph_side_store_remove(target, err));
+    PH_TRY(ph_backup_unpack_damaged(r->backup, generation, target, borrows, err));
+    return ph_side_store_open(store, &idle, target, '\0', err);
 }
 
 /* A generation that cannot be opened is skipped. One whose last full segment is still open in its database cannot borrow it. */
@@ -173,16 +166,16 @@ static int note_generation(const char *generation, void *ctx)
 
 static int replace_all(struct repair *r)
 {
-    int result = ph_backup_list(r->backup, note_generation, r, r->err);
-    if (result == PH_OK && r->generations.count == 0) {
+    PH_TRY(ph_backup_list(r->backup, note_generation, r, r->err));
+    if (r->generations.count == 0) {
         return ph_fail(r->err, PH_ENOTFOUND, "%.180s holds no backup generation", r->backup);
     }
-    result = result == PH_OK ? ph_channel_open(r->config, &r->live, r->err) : result;
-    result = result == PH_OK ? list_damaged(r, true) : result;
-    for (size_t left = r->generations.count; result == PH_OK && left > 0 && r->damaged.count > 0; left--) {
-        result = try_generation(r, r->generations.items[left - 1]);
+    PH_TRY(ph_channel_open(r->config, &r->live, r->err));
+    PH_TRY(list_damaged(r, true));
+    for (size_t left = r->generations.count; left > 0 && r->damaged.count > 0; left--) {
+        PH_TRY(try_generation(r, r->generations.items[left - 1]));
     }
-    return result == PH_OK ? replace_from(r, r->live, NULL) : result;
+    return replace_from(r, r->live, NULL);
 }
 
 /* ---- The command ---- */
@@ -195,20 +188,15 @@ static void add_to(json_t *answer, const char *key, json_int_t number)
 /* A mirror refuses repairs of rows. */
 static int check_rest(struct repair *r, json_t **out_answer)
 {
-    json_t *status = NULL;
-    int result = ph_channel_ask(r->live, "mirror status", json_object(), NULL, NULL, &status, r->err);
+    json_auto_t *status = NULL;
+    PH_TRY(ph_channel_ask(r->live, "mirror status", json_object(), NULL, NULL, &status, r->err));
     const bool is_primary = strcmp(ph_json_text_or_empty(status, "role"), "primary") == 0;
-    json_decref(status);
-    if (result == PH_OK) {
-        json_t *arguments =
-            json_pack("{s:b, s:b}", "repair", is_primary, "full", ph_cli_has(r->call, PH_CLI_FULL));
-        result = ph_channel_ask(r->live, "check", arguments, NULL, &r->output, out_answer, r->err);
-    }
-    if (result == PH_OK) {
-        add_to(*out_answer, "found", r->replaced);
-        add_to(*out_answer, "repaired", r->replaced);
-    }
-    return result;
+    json_t *arguments =
+        json_pack("{s:b, s:b}", "repair", is_primary, "full", ph_cli_has(r->call, PH_CLI_FULL));
+    PH_TRY(ph_channel_ask(r->live, "check", arguments, NULL, &r->output, out_answer, r->err));
+    add_to(*out_answer, "found", r->replaced);
+    add_to(*out_answer, "repaired", r->replaced);
+    return PH_OK;
 }
 
 static int run(struct repair *r, json_t **out_answer)

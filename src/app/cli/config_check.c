@@ -18,7 +18,7 @@
 
 static void print_settings(const struct ph_config *config)
 {
-    json_t *all = json_object();
+    json_auto_t *all = json_object();
     for (size_t i = 0; i < config->setting_count; i++) {
         json_t *value = json_string(config->settings[i].value);
         json_object_set_new(all, config->settings[i].path, value == NULL ? json_null() : value);
@@ -33,7 +33,6 @@ static void print_settings(const struct ph_config *config)
     }
     json_dumpf(all, stdout, JSON_INDENT(2));
     fputc('\n', stdout);
-    json_decref(all);
 }
 
 static void print_warning(void *ctx, const char *problem, const char *remedy)

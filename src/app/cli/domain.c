@@ -8,11 +8,12 @@
 #include "app/dns/zone.h"
 #include "app/setup/zone_command.h"
 #include "app/storage/ask.h"
+#include "base/local.h"
 
 static void print_records(const struct ph_cli_call *call, const struct ph_config *config,
                           const json_t *domain, const char *digest, json_t *answer)
 {
-    json_t *zone = ph_zone_new(config, domain, digest);
+    json_auto_t *zone = ph_zone_new(config, domain, digest);
     if (ph_cli_has(call, PH_CLI_JSON)) {
         json_object_update(zone, answer);
         json_dumpf(zone, stdout, JSON_INDENT(2));
@@ -23,7 +24,6 @@ static void print_records(const struct ph_cli_call *call, const struct ph_config
             fprintf(stderr, "posthouse: warning: %s\n", ph_zone_text(answer, "warning"));
         }
     }
-    json_decref(zone);
 }
 
 static int add_and_print(const struct ph_cli_call *call, const struct ph_config *config, struct ph_error *err)
@@ -34,24 +34,19 @@ static int add_and_print(const struct ph_cli_call *call, const struct ph_config 
     if (!has_acme) {
         (void)ph_zone_key_digest(config, digest);
     }
-    json_t *arguments = json_object();
-    json_t *answer = NULL;
-    json_t *domains = NULL;
+    json_auto_t *arguments = json_object();
+    json_auto_t *answer = NULL;
+    json_auto_t *domains = NULL;
     const struct ph_admin_request request = {.operation = call->command->name, .arguments = arguments};
     const struct ph_admin_sink sink = {0};
-    int result = ph_cli_put_arguments(call, config, arguments, err);
-    result = result == PH_OK ? ph_ask(config, &request, &sink, PH_ASK_ANY_STORE, &answer, err) : result;
-    result = result == PH_OK ? ph_zone_read_domains(config, call->words[0], &domains, err) : result;
-    if (result == PH_OK && has_acme) {
+    PH_TRY(ph_cli_put_arguments(call, config, arguments, err));
+    PH_TRY(ph_ask(config, &request, &sink, PH_ASK_ANY_STORE, &answer, err));
+    PH_TRY(ph_zone_read_domains(config, call->words[0], &domains, err));
+    if (has_acme) {
         (void)ph_zone_key_digest(config, digest);
     }
-    if (result == PH_OK) {
-        print_records(call, config, json_array_get(domains, 0), digest, answer);
-    }
-    json_decref(domains);
-    json_decref(answer);
-    json_decref(arguments);
-    return result;
+    print_records(call, config, json_array_get(domains, 0), digest, answer);
+    return PH_OK;
 }
 
 int ph_cli_domain_add(const struct ph_cli_call *call)

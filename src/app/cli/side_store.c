@@ -9,21 +9,20 @@
 #include <sys/stat.h>
 
 #include "app/storage/layers.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 static int check_exists(const struct ph_config *config, struct ph_error *err)
 {
-    char *database = ph_layers_path(config, "posthouse.db");
+    PH_LOCAL_HEAP char *database = ph_layers_path(config, "posthouse.db");
     struct stat info;
-    int result = PH_OK;
     if (stat(database, &info) != 0) {
-        result = ph_fail_errno(err, errno == ENOENT ? PH_ENOTFOUND : PH_EUNAVAILABLE, errno,
-                               "cannot open %.180s", database);
+        return ph_fail_errno(err, errno == ENOENT ? PH_ENOTFOUND : PH_EUNAVAILABLE, errno,
+                             "cannot open %.180s", database);
     } else if (info.st_size == 0) {
-        result = ph_fail(err, PH_ECORRUPT, "%.180s is empty", database); /* SQLite would start a new store */
+        return ph_fail(err, PH_ECORRUPT, "%.180s is empty", database); /* SQLite would start a new store */
     }
-    free(database);
-    return result;
+    return PH_OK;
 }
 
 struct ph_master_key *ph_side_store_key(const struct ph_config *config)

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/command/call.h"
 
-#include <stdlib.h>
 #include <sysexits.h>
 
 #include "app/command/terminal.h"
 #include "app/config/config.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 const struct ph_op_argument *ph_cli_option_row(const struct ph_op_declaration *command,
@@ -48,12 +48,10 @@ int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err)
     if (ph_cli_has(call, PH_CLI_JSON)) {
         /* A text may quote bytes that are not UTF-8, which JSON cannot hold. */
         json_t *text = json_string(err->text);
-        json_t *error = json_pack("{s:{s:s, s:o}}", "error", "class", ph_error_name(err->code), "text",
-                                  text == NULL ? json_string(ph_error_name(err->code)) : text);
-        char *line = json_dumps(error, JSON_COMPACT);
+        json_auto_t *error = json_pack("{s:{s:s, s:o}}", "error", "class", ph_error_name(err->code), "text",
+                                       text == NULL ? json_string(ph_error_name(err->code)) : text);
+        PH_LOCAL_HEAP char *line = json_dumps(error, JSON_COMPACT);
         fprintf(stderr, "%s\n", line);
-        free(line);
-        json_decref(error);
     } else {
         ph_terminal_printf(stderr, "posthouse: %s\n",
                            err->text[0] == '\0' ? ph_error_name(err->code) : err->text);
@@ -67,11 +65,10 @@ json_t *ph_cli_text(const char *text)
     if (value != NULL) {
         return value;
     }
-    char *plain = ph_strdup(text);
+    PH_LOCAL_HEAP char *plain = ph_strdup(text);
     for (char *at = plain; *at != '\0'; at++) {
         *at = (char)((unsigned char)*at < 0x80 ? *at : '?');
     }
     value = json_string(plain);
-    free(plain);
     return value;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "base/write_all.h"
@@ -52,11 +53,10 @@ void ph_terminal_escape(struct ph_bytes text, struct ph_buf *out)
 
 static void put(FILE *out, struct ph_bytes text, unsigned flags, const char *end)
 {
-    struct ph_buf safe = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(safe, SIZE_MAX / 2);
     escape(text, flags, &safe);
     ph_buf_str(&safe, end);
     fputs(ph_buf_cstr(&safe), out);
-    ph_buf_fini(&safe);
 }
 
 void ph_terminal_put(FILE *out, struct ph_bytes text)
@@ -110,8 +110,8 @@ static size_t unfinished_len(struct ph_bytes text)
 static ssize_t write_guarded(void *cookie, const char *bytes, size_t len)
 {
     struct guard *guard = cookie;
-    struct ph_buf text = PH_BUF(SIZE_MAX / 2);
-    struct ph_buf safe = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(text, SIZE_MAX / 2);
+    PH_LOCAL_BUF(safe, SIZE_MAX / 2);
     ph_buf_append(&text, guard->held, guard->held_len);
     ph_buf_append(&text, bytes, len);
     guard->held_len = unfinished_len(ph_buf_view(&text));
@@ -121,8 +121,6 @@ static ssize_t write_guarded(void *cookie, const char *bytes, size_t len)
     }
     escape(ph_buf_view(&text), guard->flags, &safe);
     const bool is_written = ph_write_all(guard->fd, ph_buf_view(&safe));
-    ph_buf_fini(&text);
-    ph_buf_fini(&safe);
     return is_written ? (ssize_t)len : 0;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "app/config/tls_settings.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "net/client_ca.h"
 
@@ -13,8 +14,7 @@ int ph_client_cas_read(const struct ph_config_root *root, const struct ph_log *l
 {
     out_cas->count = root->listeners_count;
     out_cas->list = (struct ph_client_ca **)ph_zalloc((out_cas->count + 1U) * sizeof(struct ph_client_ca *));
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < out_cas->count; i++) {
+    for (unsigned i = 0; i < out_cas->count; i++) {
         const struct ph_config_listener *listener = &root->listeners[i];
         char key[48];
         struct ph_client_ca_options options = {
@@ -24,12 +24,12 @@ int ph_client_cas_read(const struct ph_config_root *root, const struct ph_log *l
             .log = log,
         };
         (void)snprintf(key, sizeof key, "listeners.%u.client_ocsp", i);
-        result = ph_config_ocsp(key, listener->client_ocsp, listener->client_ocsp_url, &options.ocsp, err);
-        if (result == PH_OK && listener->client_certificate != PH_CONFIG_CLIENT_CERTIFICATE_NONE) {
-            result = ph_client_ca_new(&options, &out_cas->list[i], err);
+        PH_TRY(ph_config_ocsp(key, listener->client_ocsp, listener->client_ocsp_url, &options.ocsp, err));
+        if (listener->client_certificate != PH_CONFIG_CLIENT_CERTIFICATE_NONE) {
+            PH_TRY(ph_client_ca_new(&options, &out_cas->list[i], err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 void ph_client_cas_replace(struct ph_client_cas *cas, struct ph_client_cas *fresh)

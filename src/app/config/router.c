@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "app/config/tls_settings.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "directory/oidc.h"
 
@@ -110,10 +111,8 @@ static int read_prescriptions(const struct ph_config_route *route, const char *s
         return ph_fail(err, PH_EINVALID, "%s: relay_tls_crl_file and relay_tls_ocsp need relay_tls_ca_file",
                        section);
     }
-    const int result = ph_tls_profile_init(&files->profile, &wishes, err);
-    return result == PH_OK
-               ? ph_config_ocsp(key, route->relay_tls_ocsp, route->relay_tls_ocsp_url, &files->ocsp, err)
-               : result;
+    PH_TRY(ph_tls_profile_init(&files->profile, &wishes, err));
+    return ph_config_ocsp(key, route->relay_tls_ocsp, route->relay_tls_ocsp_url, &files->ocsp, err);
 }
 
 static int read_tls_files(const struct ph_config_route *route, const char *section,
@@ -128,9 +127,9 @@ static int read_tls_files(const struct ph_config_route *route, const char *secti
         return ph_fail(err, PH_EINVALID,
                        "%s: relay_tls_certificate_file and relay_tls_key_file must both be set", section);
     }
-    const int result = read_prescriptions(route, section, &files, &has_profile, err);
-    if (result != PH_OK || (!has_certificate && !has_ca && !has_profile)) {
-        return result;
+    PH_TRY(read_prescriptions(route, section, &files, &has_profile, err));
+    if (!has_certificate && !has_ca && !has_profile) {
+        return PH_OK;
     }
     if (route->relay_tls == PH_CONFIG_TLS_NONE) {
         return ph_fail(err, PH_EINVALID, "%s.relay_tls: %s needs TLS, found none", section,
@@ -158,9 +157,9 @@ static int read_settings(const struct ph_config_route *route, const char *sectio
             "%s.relay_null_sender: expected an address without a name or brackets, found \"%.100s\"", section,
             route->relay_null_sender);
     }
-    int result = copy_text(route->relay_null_sender, section, "relay_null_sender", relay->null_sender, err);
-    result = result == PH_OK ? read_tls_files(route, section, rule, err) : result;
-    return result == PH_OK && rule->has_relay ? read_relay(route, section, relay, err) : result;
+    PH_TRY(copy_text(route->relay_null_sender, section, "relay_null_sender", relay->null_sender, err));
+    PH_TRY(read_tls_files(route, section, rule, err));
+    return rule->has_relay ? read_relay(route, section, relay, err) : PH_OK;
 }
 
 /* The mode becomes the last rule, which matches everything. */
@@ -300,22 +299,15 @@ int ph_app_router_new(const struct ph_config *config, struct ph_route_table *tab
     };
     struct ph_resolver_options dns = ph_app_resolver_options(&root->dns, log);
     dns.dnssec = allows_direct ? dns.dnssec : PH_DNSSEC_OFF;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     read_addresses(root, &arena, &options);
     struct ph_resolver *resolver = NULL;
-    int result = ph_resolver_new(&dns, &resolver, err);
-    if (result == PH_OK) {
-        result = ph_router_new(&options, resolver, out_router, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(ph_resolver_new(&dns, &resolver, err));
+    return ph_router_new(&options, resolver, out_router, err);
 }
 
 int ph_app_router_check(const struct ph_config *config, struct ph_error *err)
 {
-    struct ph_route_table *table = NULL;
-    const int result = ph_app_routes_new(config, &table, err);
-    ph_route_table_free(&table);
-    return result;
+    PH_LOCAL(ph_route_table_free) struct ph_route_table *table = NULL;
+    return ph_app_routes_new(config, &table, err);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "app/config/config.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 bool ph_sendmail_socket_is_enabled(const struct ph_config *config)
@@ -25,19 +26,15 @@ static char *choose_path(const char *configured, const char *config_path, const 
     if (configured[0] != '\0') {
         return ph_strdup(configured);
     }
-    char *config = resolved(config_path);
-    char *system_config = resolved(PH_CLI_DEFAULT_CONFIG);
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_HEAP char *config = resolved(config_path);
+    PH_LOCAL_HEAP char *system_config = resolved(PH_CLI_DEFAULT_CONFIG);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     if (strcmp(config, system_config) == 0) {
         ph_buf_str(&text, system_path);
     } else {
         ph_buf_printf(&text, "%s%s", config, suffix);
     }
-    char *path = ph_strdup(ph_buf_cstr(&text));
-    ph_buf_fini(&text);
-    free(system_config);
-    free(config);
-    return path;
+    return ph_strdup(ph_buf_cstr(&text));
 }
 
 char *ph_sendmail_socket_path(const char *configured, const char *config_path)

@@ -272,13 +272,12 @@ static void check_mta_sts(struct check *check)
         return;
     }
     record = add(check, "mta_sts_host", false);
-    json_t *addresses = find_alias(check, record);
+    json_auto_t *addresses = find_alias(check, record);
     if (addresses != NULL && json_array_size(addresses) == 0) {
         ph_dns_check_mark(record, "Senders cannot fetch the MTA-STS policy.", remedy,
                           "%s has no A or AAAA record", ph_zone_text(record, "name"));
     }
     ph_dns_check_report(check->dns, record);
-    json_decref(addresses);
 }
 
 /* Reports whether a record that was found has the expected value, apart from its first SKIPPED words and its final dot. */
@@ -336,7 +335,7 @@ static void check_services(struct check *check)
 static json_t *check_alias(struct check *check, const json_t *expected)
 {
     json_t *record = ph_dns_check_add(check->dns, expected, false);
-    json_t *addresses = find_alias(check, record);
+    json_auto_t *addresses = find_alias(check, record);
     bool is_ours = addresses == NULL || is_published(check, record, 0);
     for (size_t i = 0; !is_ours && i < json_array_size(addresses); i++) {
         find_host(check, record);
@@ -346,7 +345,6 @@ static json_t *check_alias(struct check *check, const json_t *expected)
         ph_dns_check_mark(record, CLIENT_IMPACT, NULL, "%s does not lead to this server",
                           ph_zone_text(record, "name"));
     }
-    json_decref(addresses);
     return record;
 }
 

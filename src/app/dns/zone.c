@@ -11,6 +11,7 @@
 #include "app/config/client_setup.h"
 #include "app/config/tls_settings.h"
 #include "base/arena.h"
+#include "base/local.h"
 #include "dns/dns.h"
 #include "dns/endpoint.h"
 
@@ -34,7 +35,7 @@ static bool is_within(const char *name, const char *domain)
 static void add(struct builder *b, const char *purpose, const char *name, const char *type, const char *value,
                 const char *comment)
 {
-    struct ph_buf line = PH_BUF(LINE_MAX_BYTES);
+    PH_LOCAL_BUF(line, LINE_MAX_BYTES);
     ph_buf_printf(&line, "%s. IN %s ", name, type);
     if (strcmp(type, "TXT") == 0) {
         ph_dns_quote_text(ph_bytes_str(value), &line);
@@ -45,7 +46,6 @@ static void add(struct builder *b, const char *purpose, const char *name, const 
                           json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "purpose", purpose, "name", name,
                                     "type", type, "value", value, "record", ph_buf_cstr(&line), "comment",
                                     comment, "in_zone", b->domain == NULL || is_within(name, b->domain)));
-    ph_buf_fini(&line);
 }
 
 static const char *below_domain(struct builder *b, const char *labels)
@@ -114,7 +114,7 @@ static void add_spf(struct builder *b, bool has_smtp)
         has_relay = has_relay || !is_direct_route;
         is_direct = is_direct || is_direct_route;
     }
-    struct ph_buf spf = PH_BUF(LINE_MAX_BYTES);
+    PH_LOCAL_BUF(spf, LINE_MAX_BYTES);
     ph_buf_str(&spf, "v=spf1 mx");
     if (is_direct && !has_smtp) {
         ph_buf_printf(&spf, " a:%s", b->root->hostname);
@@ -127,7 +127,6 @@ static void add_spf(struct builder *b, bool has_smtp)
     add(b, "spf", b->domain, "TXT", ph_buf_cstr(&spf),
         has_relay ? "SPF. Add the mechanism that your relay's operator documents, usually an include."
                   : "SPF. Add any other server that sends mail for the domain.");
-    ph_buf_fini(&spf);
     if (is_direct && strcasecmp(b->root->hostname, b->domain) != 0) {
         add(b, "host_spf", b->root->hostname, "TXT", "v=spf1 a -all",
             "SPF for the host name, which receivers check for bounces.");
@@ -182,12 +181,10 @@ static json_t *add_mta_sts(struct builder *b)
         "MTA-STS, optional. The id must change whenever the policy below does.");
     add_alias(b, "mta_sts_host", "mta-sts", host,
               "The web server that serves the MTA-STS policy. Change it if that is another host.");
-    char *policy = ph_config_mta_sts_policy(b->root);
-    json_t *mta_sts = json_pack("{s:o, s:s, s:b}", "url",
-                                json_sprintf("https://mta-sts.%s/.well-known/mta-sts.txt", b->domain),
-                                "policy", policy, "served", is_served);
-    free(policy);
-    return mta_sts;
+    PH_LOCAL_HEAP char *policy = ph_config_mta_sts_policy(b->root);
+    return json_pack("{s:o, s:s, s:b}", "url",
+                     json_sprintf("https://mta-sts.%s/.well-known/mta-sts.txt", b->domain), "policy", policy,
+                     "served", is_served);
 }
 
 static void add_autoconfig(struct builder *b)

@@ -14,6 +14,7 @@
 #include "app/mirror/healer.h"
 #include "app/mirror/pass.h"
 #include "app/mirror/site.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "blob/segment/store.h"
@@ -107,18 +108,15 @@ static void warn_if_unencrypted(struct ph_follower *f, const json_t *site)
 
 static int copy_site(struct ph_follower *f, struct ph_error *err)
 {
-    json_t *site = NULL;
+    json_auto_t *site = NULL;
     if (f->is_following && now_ms(f) < f->site_due_ms) {
         return PH_OK;
     }
-    const int result = ph_mirror_site_copy(f->admin, f->link, &site, err);
-    if (result == PH_OK) {
-        f->site_due_ms = now_ms(f) + SITE_MS;
-        ph_mirror_site_report(f->admin, site);
-        warn_if_unencrypted(f, site);
-    }
-    json_decref(site);
-    return result;
+    PH_TRY(ph_mirror_site_copy(f->admin, f->link, &site, err));
+    f->site_due_ms = now_ms(f) + SITE_MS;
+    ph_mirror_site_report(f->admin, site);
+    warn_if_unencrypted(f, site);
+    return PH_OK;
 }
 
 /* A pass writes rows directly, so the layers that answer read commands do not see its changes. */
@@ -272,8 +270,8 @@ static int on_erasure_item(void *ctx, json_t *item, struct ph_error *err)
 static int erase(void *ctx, struct ph_error *err)
 {
     struct ph_follower *f = ctx;
-    json_t *arguments = json_object();
-    json_t *answer = NULL;
+    json_auto_t *arguments = json_object();
+    json_auto_t *answer = NULL;
     const struct ph_admin_request request = {
         .operation = "erase", .arguments = arguments, .actor = "task:mirror"};
     const struct ph_admin_sink sink = {
@@ -283,8 +281,6 @@ static int erase(void *ctx, struct ph_error *err)
     if (result != PH_OK) {
         ph_log_event(f->admin->log, PH_LOG_WARNING, "erasure-failed", "%s", err->text);
     }
-    json_decref(answer);
-    json_decref(arguments);
     return result;
 }
 

@@ -9,6 +9,7 @@
 #include "admin/operations/store/store_read.h"
 #include "admin/recovery/recovery.h"
 #include "app/mirror/offers.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "migrate/store/fetch.h"
@@ -94,8 +95,8 @@ static int ask_here(void *ctx, struct ph_bytes request, ph_migration_write *writ
 static int send_content(struct ph_mirror_link *link, const struct ph_damaged_message *message,
                         struct ph_spool *content, struct ph_error *err)
 {
-    struct ph_buf record = PH_BUF(SIZE_MAX);
-    uint8_t *piece = ph_alloc(PIECE_BYTES);
+    PH_LOCAL_BUF(record, SIZE_MAX);
+    PH_LOCAL_HEAP uint8_t *piece = ph_alloc(PIECE_BYTES);
     int result = PH_OK;
     for (uint64_t at = 0; result == PH_OK && (at == 0 || at < content->size); at += PIECE_BYTES) {
         const size_t len = content->size - at < PIECE_BYTES ? (size_t)(content->size - at) : PIECE_BYTES;
@@ -107,8 +108,6 @@ static int send_content(struct ph_mirror_link *link, const struct ph_damaged_mes
             result = ph_mirror_link_ask(link, PH_MIRROR_OFFER, (int64_t)at, ph_buf_view(&record), NULL, err);
         }
     }
-    free(piece);
-    ph_buf_fini(&record);
     return result == PH_ENOTFOUND ? PH_OK : result; /* the primary no longer needs it */
 }
 
@@ -129,15 +128,12 @@ static int offer(const struct ph_admin *admin, struct ph_mirror_link *link,
 
 static int step_there(struct ph_healer *h, struct ph_damaged_scan *scan, struct ph_error *err)
 {
-    struct ph_buf request = PH_BUF(SIZE_MAX);
-    struct ph_buf answer = PH_BUF(ANSWER_BYTES_MAX);
+    PH_LOCAL_BUF(request, SIZE_MAX);
+    PH_LOCAL_BUF(answer, ANSWER_BYTES_MAX);
     scan->count = 0;
     ph_mirror_scan_encode(scan, &request);
-    int result = ph_mirror_link_ask(h->link, PH_MIRROR_WANTED, 0, ph_buf_view(&request), &answer, err);
-    result = result == PH_OK ? ph_mirror_scan_decode(ph_buf_view(&answer), scan, err) : result;
-    ph_buf_fini(&request);
-    ph_buf_fini(&answer);
-    return result;
+    PH_TRY(ph_mirror_link_ask(h->link, PH_MIRROR_WANTED, 0, ph_buf_view(&request), &answer, err));
+    return ph_mirror_scan_decode(ph_buf_view(&answer), scan, err);
 }
 
 /* ---- Turns ---- */
@@ -145,8 +141,8 @@ static int step_there(struct ph_healer *h, struct ph_damaged_scan *scan, struct 
 /* Exchanges the damage of both sides. Returns false if the primary does not answer. */
 static bool report(struct ph_healer *h)
 {
-    struct ph_buf request = PH_BUF(SIZE_MAX);
-    struct ph_buf answer = PH_BUF(ANSWER_BYTES_MAX);
+    PH_LOCAL_BUF(request, SIZE_MAX);
+    PH_LOCAL_BUF(answer, ANSWER_BYTES_MAX);
     struct ph_error err = {0};
     int result = ph_mirror_damage_get(h->admin, &h->mirror.damage, &err);
     if (result == PH_OK && ph_now_us() >= h->report_due_us) {
@@ -159,8 +155,6 @@ static bool report(struct ph_healer *h)
         h->report_due_us = ph_after_ms(RETRY_MS);
         h->primary.damage = (struct ph_segment_damage){0};
     }
-    ph_buf_fini(&request);
-    ph_buf_fini(&answer);
     return result == PH_OK || result == PH_EINVALID;
 }
 
@@ -266,18 +260,16 @@ static int scrub(void *ctx, struct ph_error *err)
                                              .ctx = h->scrubs};
     struct ph_check_counts counts = {0};
     struct ph_segment_damage damage;
-    int result = ph_segment_damage_get(admin->blobs, &damage, err);
+    PH_TRY(ph_segment_damage_get(admin->blobs, &damage, err));
     const bool has_more_to_find = damage.unlisted > 0 && damage.records == 0;
-    if (result == PH_OK && !has_more_to_find && !ph_scrub_is_due(admin->db, now_ms, admin->scrub_days)) {
+    if (!has_more_to_find && !ph_scrub_is_due(admin->db, now_ms, admin->scrub_days)) {
         return PH_PERIODIC_IDLE;
     }
-    result = result == PH_OK ? ph_scrub_continue(&options, now_ms, &counts, err) : result;
-    if (result == PH_OK) {
-        ph_scrub_finish(&options);
-        ph_log_event(admin->log, PH_LOG_INFO, "mirror-scrub", "%llu bytes of content were read",
-                     (unsigned long long)counts.octets);
-    }
-    return result;
+    PH_TRY(ph_scrub_continue(&options, now_ms, &counts, err));
+    ph_scrub_finish(&options);
+    ph_log_event(admin->log, PH_LOG_INFO, "mirror-scrub", "%llu bytes of content were read",
+                 (unsigned long long)counts.octets);
+    return PH_OK;
 }
 
 /* ---- Life ---- */

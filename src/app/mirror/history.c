@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/day_files.h"
+#include "base/local.h"
 #include "base/write_all.h"
 
 enum { PIECE_BYTES = 1 << 20 };
@@ -96,7 +97,7 @@ static int copy_file(const struct ph_admin *admin, struct ph_mirror_link *link, 
 {
     char path[PATH_MAX];
     struct stat info;
-    struct ph_buf piece = PH_BUF(PIECE_BYTES);
+    PH_LOCAL_BUF(piece, PIECE_BYTES);
     int result = PH_OK;
     int64_t offset = stat(path_of(admin, name, path), &info) == 0 ? info.st_size : 0;
     for (bool has_more = true; result == PH_OK && has_more && offset < size; offset += (int64_t)piece.len) {
@@ -106,7 +107,6 @@ static int copy_file(const struct ph_admin *admin, struct ph_mirror_link *link, 
         has_more = piece.len > 0;
         result = result == PH_OK && has_more ? append(path, ph_buf_view(&piece), err) : result;
     }
-    ph_buf_fini(&piece);
     return result;
 }
 
@@ -116,27 +116,26 @@ static int visit(const struct ph_admin *admin, struct ph_mirror_link *link, stru
 {
     char oldest[PH_DAY_FILE_NAME_MAX];
     char path[PATH_MAX];
-    struct ph_flat_rows files = {0};
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows files = {0};
     const unsigned days = admin->history_days;
     if (days == 0) { /* a reload has just turned the history off */
         return PH_OK;
     }
     ph_day_file_name(admin->clock, days - 1, oldest);
-    int result = ph_flat_rows_index(&files, list, PH_MIRROR_HISTORY_TYPES, 1, err);
-    for (size_t i = 0; result == PH_OK && i < files.list.count; i++) {
+    PH_TRY(ph_flat_rows_index(&files, list, PH_MIRROR_HISTORY_TYPES, 1, err));
+    for (size_t i = 0; i < files.list.count; i++) {
         const struct ph_flat_row file = ph_flat_rows_at(&files, i);
         const struct ph_bytes name = file.at[0].bytes;
         const bool is_expired = is_day_file(name) && memcmp(name.ptr, oldest, name.len) < 0;
         if (!is_day_file(name)) {
-            result = fail_name(err);
+            return fail_name(err);
         } else if (link != NULL && !is_expired) {
-            result = copy_file(admin, link, name, file.at[1].i64, err);
+            PH_TRY(copy_file(admin, link, name, file.at[1].i64, err));
         } else if (link == NULL && is_expired) {
             (void)unlink(path_of(admin, name, path));
         }
     }
-    ph_flat_rows_fini(&files);
-    return result;
+    return PH_OK;
 }
 
 int ph_mirror_history_copy(const struct ph_admin *admin, struct ph_mirror_link *link, struct ph_bytes list,

@@ -9,19 +9,19 @@
 #include "app/mirror/site.h"
 #include "app/storage/layers.h"
 #include "app/storage/site_files-private.h"
+#include "base/local.h"
 
 static void warn(json_t *result, const char *what, const char *text)
 {
-    struct ph_buf line = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(line, SIZE_MAX);
     ph_buf_printf(&line, "%s: %s", what, text);
     json_array_append_new(json_object_get(result, "warnings"), ph_cli_text(ph_buf_cstr(&line)));
-    ph_buf_fini(&line);
 }
 
 static void unpack(const struct ph_config *config, const json_t *site, json_t *result)
 {
     struct ph_error err = {0};
-    char *root = ph_layers_path(config, "primary-files");
+    PH_LOCAL_HEAP char *root = ph_layers_path(config, "primary-files");
     (void)mkdir(root, 0700); /* the next call reports a failure */
     if (ph_site_files_restore(site, &(struct ph_site_restore_options){.root = root, .replaces = true},
                               &err) == PH_OK) {
@@ -29,7 +29,6 @@ static void unpack(const struct ph_config *config, const json_t *site, json_t *r
     } else {
         warn(result, "cannot unpack site.json", err.text);
     }
-    free(root);
 }
 
 static bool has_path(const json_t *list, const char *path)

@@ -6,6 +6,7 @@
 
 #include "api/api.h"
 #include "app/command/terminal.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/text/small_file.h"
 #include "http/client.h"
@@ -84,13 +85,12 @@ static bool set_certificate(CURL *curl, const struct ph_config_mirror *config)
 static bool configure(struct ph_mirror_link *link)
 {
     CURL *curl = link->curl;
-    struct ph_buf url = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(url, SIZE_MAX);
     ph_buf_str(&url, link->config->primary);
     url.len -= url.ptr[url.len - 1] == '/' ? 1 : 0;
     ph_buf_str(&url, PH_API_MIRROR_PATH);
     const struct ph_http_target target = {ph_buf_cstr(&url), link->config->tls_ca_file, true};
     const bool is_prepared = curl != NULL && ph_http_client_prepare(curl, &target);
-    ph_buf_fini(&url);
     return is_prepared && set_certificate(curl, link->config) &&
            ph_http_client_set_cancel(curl, &link->is_canceled) &&
            curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) == CURLE_OK &&
@@ -169,13 +169,11 @@ static CURLcode post(struct ph_mirror_link *link, struct ph_bytes request, struc
 /* The text reaches a terminal, so control characters are replaced. */
 static void copy_detail(const struct ph_buf *body, char *out, size_t size)
 {
-    json_t *problem = body->len == 0 ? NULL : json_loadb((const char *)body->ptr, body->len, 0, NULL);
+    json_auto_t *problem = body->len == 0 ? NULL : json_loadb((const char *)body->ptr, body->len, 0, NULL);
     const char *detail = json_string_value(json_object_get(problem, "detail"));
-    struct ph_buf safe = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(safe, SIZE_MAX / 2);
     ph_terminal_escape(ph_bytes_str(detail == NULL ? "not an answer of Posthouse" : detail), &safe);
     (void)snprintf(out, size, "%s", ph_buf_cstr(&safe));
-    ph_buf_fini(&safe);
-    json_decref(problem);
 }
 
 static int fail_with_status(struct ph_mirror_link *link, const struct ph_buf *body, struct ph_error *err)
@@ -233,11 +231,9 @@ static int append(void *ctx, struct ph_bytes bytes, struct ph_error *err)
 int ph_mirror_link_ask(struct ph_mirror_link *link, enum ph_mirror_request kind, int64_t number,
                        struct ph_bytes bytes, struct ph_buf *out, struct ph_error *err)
 {
-    struct ph_buf request = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(request, SIZE_MAX);
     ph_flat_row_put(&request, ph_i64(kind), ph_i64(number), ph_blob(bytes));
-    const int result = ph_mirror_link_send(link, ph_buf_view(&request), append, out, err);
-    ph_buf_fini(&request);
-    return result;
+    return ph_mirror_link_send(link, ph_buf_view(&request), append, out, err);
 }
 
 int ph_mirror_link_check_absent(struct ph_mirror_link *link, struct ph_error *err)

@@ -9,6 +9,7 @@
 
 #include "admin/health/mirrors.h"
 #include "admin/operations/run.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { MEMORY_BYTES = 1 << 20 };
@@ -57,12 +58,10 @@ void ph_mirror_damage_encode(const struct ph_segment_damage *damage, struct ph_b
 int ph_mirror_damage_decode(struct ph_bytes bytes, struct ph_segment_damage *out_damage, struct ph_error *err)
 {
     struct ph_flat_row row;
-    const int result = ph_flat_row_decode(bytes, PH_MIRROR_DAMAGE_TYPES, &row, err);
-    if (result == PH_OK) {
-        *out_damage = (struct ph_segment_damage){(uint32_t)row.at[0].i64, (uint32_t)row.at[1].i64,
-                                                 row.at[2].i64 != 0, (uint64_t)row.at[3].i64};
-    }
-    return result;
+    PH_TRY(ph_flat_row_decode(bytes, PH_MIRROR_DAMAGE_TYPES, &row, err));
+    *out_damage = (struct ph_segment_damage){(uint32_t)row.at[0].i64, (uint32_t)row.at[1].i64,
+                                             row.at[2].i64 != 0, (uint64_t)row.at[3].i64};
+    return PH_OK;
 }
 
 void ph_mirror_scan_encode(const struct ph_damaged_scan *scan, struct ph_buf *out)
@@ -76,21 +75,15 @@ void ph_mirror_scan_encode(const struct ph_damaged_scan *scan, struct ph_buf *ou
 int ph_mirror_scan_decode(struct ph_bytes bytes, struct ph_damaged_scan *out_scan, struct ph_error *err)
 {
     struct ph_flat_row row;
-    int result = ph_flat_row_decode(ph_flat_row_take(&bytes), PH_MIRROR_WANTED_TYPES, &row, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_flat_row_decode(ph_flat_row_take(&bytes), PH_MIRROR_WANTED_TYPES, &row, err));
     const uint64_t part = (uint64_t)row.at[1].i64;
     *out_scan = (struct ph_damaged_scan){
         .after = row.at[0].uuid, .part = part < PH_DAMAGED_END ? (enum ph_damaged_part)part : PH_DAMAGED_END};
-    while (result == PH_OK && bytes.len > 0 && out_scan->count < PH_DAMAGED_PAGE_MAX) {
-        result = ph_flat_row_decode(ph_flat_row_take(&bytes), PH_MIRROR_WANTED_TYPES, &row, err);
-        if (result == PH_OK) {
-            out_scan->found[out_scan->count++] =
-                (struct ph_damaged_message){row.at[0].uuid, row.at[1].i64 != 0};
-        }
+    while (bytes.len > 0 && out_scan->count < PH_DAMAGED_PAGE_MAX) {
+        PH_TRY(ph_flat_row_decode(ph_flat_row_take(&bytes), PH_MIRROR_WANTED_TYPES, &row, err));
+        out_scan->found[out_scan->count++] = (struct ph_damaged_message){row.at[0].uuid, row.at[1].i64 != 0};
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Answers ---- */
@@ -99,12 +92,10 @@ static int answer_damage(const struct ph_admin *admin, const struct ph_admin_req
                          struct ph_bytes bytes, struct ph_buf *out, struct ph_error *err)
 {
     struct ph_segment_damage damage;
-    int result = ph_mirror_damage_decode(bytes, &damage, err);
-    if (result == PH_OK) {
-        ph_mirrors_report_damage(admin, caller, &damage);
-        result = ph_mirror_damage_get(admin, &damage, err);
-        ph_mirror_damage_encode(&damage, out);
-    }
+    PH_TRY(ph_mirror_damage_decode(bytes, &damage, err));
+    ph_mirrors_report_damage(admin, caller, &damage);
+    const int result = ph_mirror_damage_get(admin, &damage, err);
+    ph_mirror_damage_encode(&damage, out);
     return result;
 }
 
@@ -112,12 +103,10 @@ static int answer_wanted(const struct ph_admin *admin, struct ph_bytes bytes, st
                          struct ph_error *err)
 {
     struct ph_damaged_scan scan;
-    int result = ph_mirror_scan_decode(bytes, &scan, err);
-    result = result == PH_OK ? ph_damaged_scan_step(admin->db, admin->blobs, &scan, err) : result;
-    if (result == PH_OK) {
-        ph_mirror_scan_encode(&scan, out);
-    }
-    return result;
+    PH_TRY(ph_mirror_scan_decode(bytes, &scan, err));
+    PH_TRY(ph_damaged_scan_step(admin->db, admin->blobs, &scan, err));
+    ph_mirror_scan_encode(&scan, out);
+    return PH_OK;
 }
 
 static int begin_message(struct ph_mirror_offers *offers, const struct ph_admin *admin,
@@ -169,22 +158,17 @@ static int take_piece(struct ph_mirror_offers *offers, struct ph_admin *admin,
                       struct ph_error *err)
 {
     struct ph_flat_row row;
-    int result = ph_flat_row_decode(request->at[2].bytes, PH_MIRROR_OFFER_TYPES, &row, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_flat_row_decode(request->at[2].bytes, PH_MIRROR_OFFER_TYPES, &row, err));
     const uint64_t offset = (uint64_t)request->at[1].i64;
     const struct ph_damaged_message message = {row.at[PH_OFFER_ID].uuid, row.at[PH_OFFER_IS_QUEUED].i64 != 0};
     if (offset == 0) {
-        result = begin_message(offers, admin, &message, row.at[PH_OFFER_SIZE].i64, err);
+        PH_TRY(begin_message(offers, admin, &message, row.at[PH_OFFER_SIZE].i64, err));
     } else if (offset != offers->content.size || !ph_uuid_eq(&message.id, &offers->message.id) ||
                message.is_queued != offers->message.is_queued) {
-        result = ph_fail(err, PH_EBUSY, "the transfer was interrupted by another one");
+        return ph_fail(err, PH_EBUSY, "the transfer was interrupted by another one");
     }
-    result = result == PH_OK ? ph_spool_write(&offers->content, row.at[PH_OFFER_PIECE].bytes, err) : result;
-    return result == PH_OK && offers->content.size == offers->content.size_max
-               ? replace(offers, admin, caller, err)
-               : result;
+    PH_TRY(ph_spool_write(&offers->content, row.at[PH_OFFER_PIECE].bytes, err));
+    return offers->content.size == offers->content.size_max ? replace(offers, admin, caller, err) : PH_OK;
 }
 
 int ph_mirror_offers_answer(struct ph_mirror_offers *offers, struct ph_admin *admin,

@@ -10,6 +10,7 @@
 #include "admin/operations/store/store_read.h"
 #include "admin/recovery/recovery.h"
 #include "app/mirror/history.h"
+#include "base/local.h"
 
 enum { HISTORY_LIST_BYTES_MAX = 1 << 20 };
 
@@ -47,9 +48,8 @@ static void advance(const struct ph_mirror_pass *pass, struct ph_standby *standb
 
 int ph_mirror_pass_run(struct ph_mirror_pass *pass, struct ph_standby *standby, struct ph_error *err)
 {
-    struct ph_arena arena;
-    struct ph_buf history = PH_BUF(HISTORY_LIST_BYTES_MAX);
-    ph_arena_init(&arena, 256);
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 256};
+    PH_LOCAL_BUF(history, HISTORY_LIST_BYTES_MAX);
     const struct ph_migration_options options = {
         .target = ph_admin_migration_store(pass->admin, &arena),
         .ask = ask,
@@ -68,13 +68,9 @@ int ph_mirror_pass_run(struct ph_mirror_pass *pass, struct ph_standby *standby, 
     int result = ph_mirror_link_ask(pass->link, PH_MIRROR_HISTORY_LIST, 0, PH_BYTES(""), &history, err);
     result = result == PH_OK ? ph_migration_run(&options, &pass->counts, err) : result;
     pass->has_verified = pass->has_verified || (result == PH_OK && options.verifies_all);
-    if (result == PH_OK && pass->counts.current_us != 0) {
+    PH_TRY(result);
+    if (pass->counts.current_us != 0) {
         advance(pass, standby);
     }
-    if (result == PH_OK) {
-        result = ph_mirror_history_copy(pass->admin, pass->link, ph_buf_view(&history), err);
-    }
-    ph_buf_fini(&history);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_mirror_history_copy(pass->admin, pass->link, ph_buf_view(&history), err);
 }

@@ -28,6 +28,7 @@
 #include "app/mirror/site.h"
 #include "app/mirror/verify.h"
 #include "app/storage/layers.h"
+#include "base/local.h"
 #include "base/plural.h"
 #include "base/thread.h"
 #include "queue/queue.h"
@@ -73,15 +74,14 @@ static int check_ready(struct promotion *p, const json_t *status, struct ph_erro
     if (p->is_planned) {
         return ask_handover(p, err);
     }
-    const int result = ph_mirror_link_check_absent(p->link, err);
-    if (result == PH_OK && !json_is_true(json_object_get(status, "has_copy")) &&
-        !ph_cli_has(p->call, PH_CLI_FORCE)) {
+    PH_TRY(ph_mirror_link_check_absent(p->link, err));
+    if (!json_is_true(json_object_get(status, "has_copy")) && !ph_cli_has(p->call, PH_CLI_FORCE)) {
         return ph_fail(
             err, PH_EDENIED,
             "this mirror has never completed a pass, so any mail or account may be missing: restore a "
             "backup instead, or add --force");
     }
-    return result;
+    return PH_OK;
 }
 
 static int check_and_stop(struct promotion *p, struct ph_error *err)
@@ -153,10 +153,7 @@ static int catch_up(struct promotion *p, struct ph_error *err)
         .admin = p->admin, .link = p->link, .is_last = true, .report = print_report};
     const struct ph_migration_counts *counts = &pass.counts;
     for (unsigned done = 1; done <= PASSES_MAX; done++) {
-        const int result = ph_mirror_pass_run(&pass, &p->standby, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(ph_mirror_pass_run(&pass, &p->standby, err));
         if (counts->is_from_newer) {
             return ph_fail(
                 err, PH_EINVALID,
@@ -178,39 +175,31 @@ static int catch_up(struct promotion *p, struct ph_error *err)
 
 static int retire_primary(struct promotion *p, struct ph_error *err)
 {
-    struct ph_buf successor = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(successor, SIZE_MAX);
     ph_buf_append(&successor, p->identity, sizeof p->identity);
-    int result = ph_standby_marker(p->admin->db, &successor, err);
-    if (result == PH_OK) {
-        result = ph_mirror_link_ask(p->link, PH_MIRROR_RETIRE, p->handover.at[PH_HANDOVER_SESSION].i64,
-                                    ph_buf_view(&successor), NULL, err);
-    }
-    ph_buf_fini(&successor);
-    return result;
+    PH_TRY(ph_standby_marker(p->admin->db, &successor, err));
+    return ph_mirror_link_ask(p->link, PH_MIRROR_RETIRE, p->handover.at[PH_HANDOVER_SESSION].i64,
+                              ph_buf_view(&successor), NULL, err);
 }
 
 static int switch_over(struct promotion *p, struct ph_error *err)
 {
     const struct ph_bytes identity = ph_bytes_of(p->identity, sizeof p->identity);
     const struct ph_bytes successor = p->handover.at[PH_HANDOVER_SUCCESSOR].bytes;
-    int result = PH_OK;
     if (successor.len == 0) {
-        json_t *site = NULL;
+        json_auto_t *site = NULL;
         const bool accepts_damage = ph_cli_has(p->call, PH_CLI_FORCE);
-        result = catch_up(p, err);
-        result = result == PH_OK
-                     ? ph_mirror_verify(p->admin, p->link, p->verified, accepts_damage, p->result, err)
-                     : result;
-        result = result == PH_OK ? ph_mirror_site_copy(p->admin, p->link, &site, err) : result;
-        json_decref(site);
-        result = result == PH_OK ? retire_primary(p, err) : result;
+        PH_TRY(catch_up(p, err));
+        PH_TRY(ph_mirror_verify(p->admin, p->link, p->verified, accepts_damage, p->result, err));
+        PH_TRY(ph_mirror_site_copy(p->admin, p->link, &site, err));
+        PH_TRY(retire_primary(p, err));
     } else if (!ph_bytes_eq(successor, identity)) {
-        result = ph_fail(err, PH_ECONFLICT, "the primary has already handed over to another mirror");
+        return ph_fail(err, PH_ECONFLICT, "the primary has already handed over to another mirror");
     } else {
         /* The primary has retired, so a refusal would leave no store that can serve. */
-        result = ph_mirror_verify(p->admin, p->link, p->verified, true, p->result, err);
+        PH_TRY(ph_mirror_verify(p->admin, p->link, p->verified, true, p->result, err));
     }
-    return result == PH_OK ? ph_standby_complete(p->admin->db, err) : result;
+    return ph_standby_complete(p->admin->db, err);
 }
 
 static void end_handover(struct promotion *p)
@@ -220,14 +209,13 @@ static void end_handover(struct promotion *p)
     (void)!ph_mirror_link_ask(p->link, PH_MIRROR_DONE, 0, ph_bytes_of(p->identity, sizeof p->identity), NULL,
                               &(struct ph_error){0});
     if (at[PH_HANDOVER_SPOOLED].i64 > 0) {
-        struct ph_buf text = PH_BUF(SIZE_MAX);
+        PH_LOCAL_BUF(text, SIZE_MAX);
         ph_buf_printf(
             &text, "the old primary's sendmail spool holds undelivered messages (%lld): move the files in ",
             (long long)at[PH_HANDOVER_SPOOLED].i64);
         ph_buf_bytes(&text, at[PH_HANDOVER_SPOOL].bytes);
         ph_buf_str(&text, " to this machine's spool, with their names, owners and modes");
         json_array_append_new(json_object_get(p->result, "warnings"), ph_cli_text(ph_buf_cstr(&text)));
-        ph_buf_fini(&text);
     }
 }
 

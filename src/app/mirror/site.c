@@ -10,6 +10,7 @@
 #include "admin/health/mirrors.h"
 #include "app/storage/encryption.h"
 #include "app/storage/site_files.h"
+#include "base/local.h"
 #include "task/backup/encrypted_site.h"
 
 enum { SITE_BYTES_MAX = 64 << 20 };
@@ -47,7 +48,7 @@ json_t *ph_mirror_site_remember(const struct ph_config *config)
 {
     /* Other secrets are not read with the privileges that the process still has. */
     struct ph_config narrowed = *config;
-    PH_ARRAY(struct ph_config_setting) paths = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_config_setting) paths = {0};
     for (size_t i = 0; i < config->path_count; i++) {
         if (ph_bytes_starts(ph_bytes_str(config->paths[i].path), PH_BYTES("tls."))) {
             ph_array_push(&paths, config->paths[i]);
@@ -55,9 +56,7 @@ json_t *ph_mirror_site_remember(const struct ph_config *config)
     }
     narrowed.paths = paths.items;
     narrowed.path_count = paths.count;
-    json_t *site = ph_site_files_collect(&narrowed);
-    ph_array_fini(&paths);
-    return site;
+    return ph_site_files_collect(&narrowed);
 }
 
 /* The other omissions, such as an LDAP directory, are no fault. */
@@ -79,17 +78,16 @@ json_t *ph_mirror_site_collect(const struct ph_config *config, const json_t *rem
     json_t *site = ph_site_files_collect(config);
     json_t *files = json_object_get(site, "files");
     json_t *omitted = json_object_get(site, "omitted");
-    json_t *spare = json_deep_copy(json_object_get(remembered, "files"));
-    json_t *directories = json_deep_copy(json_object_get(remembered, "directories"));
+    json_auto_t *spare = json_deep_copy(json_object_get(remembered, "files"));
+    json_auto_t *directories = json_deep_copy(json_object_get(remembered, "directories"));
     json_object_update_missing(json_object_get(site, "directories"), directories);
     for (size_t i = 0; i < REMEMBERED_KEY_COUNT; i++) {
-        json_t *replacements = json_array();
+        json_auto_t *replacements = json_array();
         if (move_entries(spare, remembered_keys[i], replacements) > 0 &&
             move_entries(omitted, remembered_keys[i], NULL) > 0) {
             move_entries(files, remembered_keys[i], NULL);
             json_array_extend(files, replacements);
         }
-        json_decref(replacements);
     }
     /* These belong to this machine's own role as a mirror. */
     move_entries(files, "mirror.", NULL);
@@ -97,8 +95,6 @@ json_t *ph_mirror_site_collect(const struct ph_config *config, const json_t *rem
     for (size_t i = 0; i < json_array_size(omitted); i++) {
         mark_unreadable(config, json_array_get(omitted, i));
     }
-    json_decref(directories);
-    json_decref(spare);
     return site;
 }
 
@@ -118,10 +114,9 @@ void ph_mirror_site_unreadable(const json_t *site, struct ph_buf *out)
 
 void ph_mirror_site_report(const struct ph_admin *admin, const json_t *site)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     ph_mirror_site_unreadable(site, &text);
     ph_mirrors_set(admin, "omitted", ph_buf_cstr(&text));
-    ph_buf_fini(&text);
 }
 
 /* ---- On the mirror ---- */
@@ -175,22 +170,18 @@ static int store(const char *data_dir, const json_t *site, struct ph_error *err)
 int ph_mirror_site_copy(const struct ph_admin *admin, struct ph_mirror_link *link, json_t **out_site,
                         struct ph_error *err)
 {
-    struct ph_buf answer = PH_BUF(SITE_BYTES_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf answer = PH_BUF(SITE_BYTES_MAX);
     int result = ph_mirror_link_ask(link, PH_MIRROR_SITE, 0, PH_BYTES(""), &answer, err);
-    json_t *site = result == PH_OK ? json_loadb((const char *)answer.ptr, answer.len, 0, NULL) : NULL;
-    json_t *old = ph_mirror_site_load(admin);
+    json_auto_t *site = result == PH_OK ? json_loadb((const char *)answer.ptr, answer.len, 0, NULL) : NULL;
+    json_auto_t *old = ph_mirror_site_load(admin);
     if (result == PH_OK && (!json_is_array(json_object_get(site, "files")) ||
                             !json_is_array(json_object_get(site, "omitted")))) {
         result = ph_fail(err, PH_ECORRUPT, "the primary's list of files is malformed");
     }
     if (result == PH_OK && !json_equal(old, site)) {
-        json_t *stored = ph_site_encrypt(ph_db_cipher(admin->db), site);
+        json_auto_t *stored = ph_site_encrypt(ph_db_cipher(admin->db), site);
         result = store(admin->data_dir, stored, err);
-        json_decref(stored);
     }
     *out_site = result == PH_OK ? json_incref(site) : NULL;
-    json_decref(site);
-    json_decref(old);
-    ph_buf_wipe(&answer);
     return result;
 }

@@ -6,6 +6,7 @@
 #include "app/command/terminal.h"
 #include "app/mirror/healer.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/plural.h"
 #include "base/thread.h"
 #include "task/check/scrub.h"
@@ -25,15 +26,13 @@ static int ignore_item(void *ctx, json_t *item, struct ph_error *err)
 static int read_all(struct ph_channel *channel, struct ph_uuid *out_verified, struct ph_error *err)
 {
     const struct ph_admin_sink sink = {.item = ignore_item};
-    json_t *answer = NULL;
-    const int result = ph_channel_ask(channel, "check damaged", json_pack("{s:b}", "verify", true), NULL,
-                                      &sink, &answer, err);
-    if (result == PH_OK &&
-        ph_uuid_parse(ph_bytes_str(ph_json_text_or_empty(answer, "last")), out_verified) != PH_OK) {
+    json_auto_t *answer = NULL;
+    PH_TRY(ph_channel_ask(channel, "check damaged", json_pack("{s:b}", "verify", true), NULL, &sink, &answer,
+                          err));
+    if (ph_uuid_parse(ph_bytes_str(ph_json_text_or_empty(answer, "last")), out_verified) != PH_OK) {
         *out_verified = (struct ph_uuid){0};
     }
-    json_decref(answer);
-    return result;
+    return PH_OK;
 }
 
 /* The caller reports a handover that has not begun. */
@@ -41,9 +40,8 @@ static int await_handover(struct ph_channel *channel, struct ph_mirror_link *lin
                           struct ph_error *err)
 {
     const uint64_t until_us = ph_after_ms(seconds * 1000);
-    int result = PH_OK;
-    while (result == PH_OK && ph_now_us() < until_us) {
-        json_t *status = NULL;
+    while (ph_now_us() < until_us) {
+        json_auto_t *status = NULL;
         const int asked =
             ph_mirror_link_ask(link, PH_MIRROR_HANDOVER, 0, PH_BYTES(""), NULL, &(struct ph_error){0});
         if (asked == PH_OK || asked == PH_EDENIED) {
@@ -51,10 +49,9 @@ static int await_handover(struct ph_channel *channel, struct ph_mirror_link *lin
         }
         ph_sleep_ms(POLL_MS);
         /* This keeps the connection to the mirror from timing out. */
-        result = ph_channel_ask(channel, "mirror status", json_object(), NULL, NULL, &status, err);
-        json_decref(status);
+        PH_TRY(ph_channel_ask(channel, "mirror status", json_object(), NULL, NULL, &status, err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_mirror_verify_early(const struct ph_cli_call *call, const struct ph_config *config,
@@ -70,10 +67,8 @@ int ph_mirror_verify_early(const struct ph_cli_call *call, const struct ph_confi
         return ph_fail(err, PH_EINVALID, "--wait needs --planned, and a number of seconds up to %d",
                        WAIT_SECONDS_MAX);
     }
-    const int result =
-        config->root->store.engine == PH_CONFIG_ENGINE_SQLITE ? read_all(channel, out_verified, err) : PH_OK;
-    if (result != PH_OK) {
-        return result;
+    if (config->root->store.engine == PH_CONFIG_ENGINE_SQLITE) {
+        PH_TRY(read_all(channel, out_verified, err));
     }
     fputs("posthouse: ready: stop the primary's server now, and run `posthouse mirror handover` there\n",
           stderr);
@@ -100,11 +95,10 @@ static int visit(const struct ph_admin *admin, struct ph_mirror_link *link, bool
                  struct tally *out_tally, struct ph_error *err)
 {
     struct ph_damaged_scan scan = {.includes_rowless = includes_rowless};
-    int result = PH_OK;
     *out_tally = (struct tally){0};
-    while (result == PH_OK && scan.part != PH_DAMAGED_END) {
-        result = ph_damaged_scan_step(admin->db, admin->blobs, &scan, err);
-        for (size_t i = 0; result == PH_OK && i < scan.count; i++) {
+    while (scan.part != PH_DAMAGED_END) {
+        PH_TRY(ph_damaged_scan_step(admin->db, admin->blobs, &scan, err));
+        for (size_t i = 0; i < scan.count; i++) {
             struct ph_error cause = {0};
             out_tally->found++;
             if (link == NULL && out_tally->found <= NAMED_MAX) {
@@ -115,7 +109,7 @@ static int visit(const struct ph_admin *admin, struct ph_mirror_link *link, bool
             }
         }
     }
-    return result;
+    return PH_OK;
 }
 
 static int keep_reading(const struct ph_check_counts *counts, void *ctx, struct ph_error *err)
@@ -135,11 +129,11 @@ static int read_and_heal(const struct ph_admin *admin, struct ph_mirror_link *li
     for (;; verified = (struct ph_uuid){0}) {
         const bool reads_all = ph_uuid_eq(&verified, &(struct ph_uuid){0});
         struct tally tally = {0};
-        int result = ph_scrub_read(&options, &verified, &counts, err);
-        result = result == PH_OK ? visit(admin, link, false, &tally, err) : result;
-        result = result == PH_OK ? ph_segment_damage_get(admin->blobs, out_damage, err) : result;
-        if (result != PH_OK || out_damage->unlisted == 0 || (reads_all && tally.found == tally.failed)) {
-            return result;
+        PH_TRY(ph_scrub_read(&options, &verified, &counts, err));
+        PH_TRY(visit(admin, link, false, &tally, err));
+        PH_TRY(ph_segment_damage_get(admin->blobs, out_damage, err));
+        if (out_damage->unlisted == 0 || (reads_all && tally.found == tally.failed)) {
+            return PH_OK;
         }
     }
 }
@@ -164,11 +158,8 @@ int ph_mirror_verify(const struct ph_admin *admin, struct ph_mirror_link *link, 
     if (!ph_db_traits(admin->db)->is_local) {
         return PH_OK;
     }
-    int code = read_and_heal(admin, link, verified, &damage, err);
-    code = code == PH_OK ? visit(admin, NULL, true, &left, err) : code;
-    if (code != PH_OK) {
-        return code;
-    }
+    PH_TRY(read_and_heal(admin, link, verified, &damage, err));
+    PH_TRY(visit(admin, NULL, true, &left, err));
     const uint64_t messages = left.found == 0 && damage.unlisted > 0 ? 1 : left.found;
     if (messages > 0 && !accepts_damage) {
         return ph_fail(

@@ -7,6 +7,7 @@
 #include "app/config/client_setup.h"
 #include "app/config/tls_settings.h"
 #include "app/server/server.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "base/text/small_file.h"
@@ -19,7 +20,7 @@ enum { PEM_MAX_BYTES = 1024 * 1024 };
 static int give_to_listeners(struct ph_server *server, const json_t *list, struct ph_error *err)
 {
     const size_t count = json_array_size(list);
-    struct ph_tls_certificate *certificates = ph_zalloc((count + 1) * sizeof *certificates);
+    PH_LOCAL_HEAP struct ph_tls_certificate *certificates = ph_zalloc((count + 1) * sizeof *certificates);
     for (size_t i = 0; i < count; i++) {
         const json_t *item = json_array_get(list, i);
         const char *name = ph_acme_text(item, "name");
@@ -28,25 +29,19 @@ static int give_to_listeners(struct ph_server *server, const json_t *list, struc
                                         json_is_true(json_object_get(item, "alternative"))};
     }
     const struct ph_tls_options options = {certificates, (unsigned)count, server->certificates.profile};
-    struct ph_tls_context *tls = NULL;
-    int result = ph_tls_context_new(&options, &tls, err);
-    if (result == PH_OK) {
-        result = ph_http_services_set_certificates(&server->http, &options, err);
-    }
-    if (result == PH_OK) {
-        ph_pool_set_tls(server->pool, tls);
-        ph_front_update(server->front.front);
-    }
-    ph_tls_context_unref(&tls);
-    free(certificates);
-    return result;
+    PH_LOCAL(ph_tls_context_unref) struct ph_tls_context *tls = NULL;
+    PH_TRY(ph_tls_context_new(&options, &tls, err));
+    PH_TRY(ph_http_services_set_certificates(&server->http, &options, err));
+    ph_pool_set_tls(server->pool, tls);
+    ph_front_update(server->front.front);
+    return PH_OK;
 }
 
 /* The first certificate is for clients that name no host, so it is that of `hostname` if there is one. */
 static int apply_locked(struct ph_server *server, struct ph_error *err)
 {
     const struct ph_server_certificates *all = &server->certificates;
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     if (strcasecmp(ph_acme_text(json_array_get(all->issued, 0), "name"), server->config->root->hostname) ==
         0) {
         json_array_extend(list, all->issued);
@@ -55,9 +50,7 @@ static int apply_locked(struct ph_server *server, struct ph_error *err)
         json_array_extend(list, json_array_size(all->files) > 0 ? all->files : all->temporary);
         json_array_extend(list, all->issued);
     }
-    const int result = give_to_listeners(server, list, err);
-    json_decref(list);
-    return result;
+    return give_to_listeners(server, list, err);
 }
 
 int ph_server_certificates_apply(struct ph_server *server, struct ph_error *err)
@@ -107,11 +100,9 @@ static int read_member(json_t *item, const char *key, const char *path, struct p
 static int make_temporary(struct ph_server *server, struct ph_error *err)
 {
     const char *host = server->config->root->hostname;
-    char *key = ph_x509_key_new();
-    char *chain = key == NULL ? NULL : ph_x509_self_signed(key, host, NULL);
+    PH_LOCAL(ph_wipe_free) char *key = ph_x509_key_new();
+    PH_LOCAL_HEAP char *chain = key == NULL ? NULL : ph_x509_self_signed(key, host, NULL);
     server->certificates.temporary = json_pack("[{s:s, s:s, s:s}]", "name", host, "chain", chain, "key", key);
-    free(chain);
-    ph_wipe_free(&key);
     return server->certificates.temporary != NULL
                ? PH_OK
                : ph_fail(err, PH_EUNAVAILABLE, "cannot create a temporary certificate for %.160s", host);

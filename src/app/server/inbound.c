@@ -6,6 +6,7 @@
 
 #include "app/config/router.h"
 #include "app/config/sender_auth.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "dns/answer_cache.h"
 
@@ -53,17 +54,15 @@ int ph_server_inbound_open(struct ph_server_inbound *inbound, const struct ph_co
     if (!ph_config_checks_senders(root)) {
         return PH_OK;
     }
-    int result = ph_app_resolver_new(config, log, &auth->resolver, err);
+    const int result = ph_app_resolver_new(config, log, &auth->resolver, err);
     if (result == PH_OK) {
         auth->resolver = ph_answer_cache_new(auth->resolver, &ph_clock_system);
     }
     inbound->trusted_networks =
         ph_zalloc((settings->trusted_networks_count + 1U) * sizeof(struct ph_network));
-    for (unsigned i = 0; result == PH_OK && i < settings->trusted_networks_count; i++) {
-        result = ph_network_parse(settings->trusted_networks[i], &inbound->trusted_networks[i], err);
-    }
-    if (result != PH_OK) {
-        return result;
+    PH_TRY(result);
+    for (unsigned i = 0; i < settings->trusted_networks_count; i++) {
+        PH_TRY(ph_network_parse(settings->trusted_networks[i], &inbound->trusted_networks[i], err));
     }
     if (settings->dkim || settings->dmarc) {
         auth->verifier = ph_dkim_verifier_new(auth->resolver, &ph_clock_system);

@@ -7,6 +7,7 @@
 #include "app/config/sender_auth.h"
 #include "app/server/server.h"
 #include "auth/throttle.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "delivery/notice/quota_warning.h"
 #include "mailbox/message/vault.h"
@@ -43,15 +44,11 @@ int ph_live_new(const struct ph_config *running, const struct ph_config *loaded,
     live->acme_names = list_of(2, root->acme.names, root->acme.names_count);
     live->acme_names[0] = root->hostname;
     live->acme_names[1] = ph_config_client_host(root);
-    int result = ph_server_parse_networks(root->outbound.relay_networks, root->outbound.relay_networks_count,
-                                          &live->relay_networks, err);
-    if (result == PH_OK) {
-        result = ph_server_parse_networks(root->auth.trusted_networks, root->auth.trusted_networks_count,
-                                          &live->trusted_networks, err);
-    }
-    return result == PH_OK ? ph_smtp_sources_parse(root->outbound.source_ipv4, root->outbound.source_ipv6,
-                                                   &live->sources, err)
-                           : result;
+    PH_TRY(ph_server_parse_networks(root->outbound.relay_networks, root->outbound.relay_networks_count,
+                                    &live->relay_networks, err));
+    PH_TRY(ph_server_parse_networks(root->auth.trusted_networks, root->auth.trusted_networks_count,
+                                    &live->trusted_networks, err));
+    return ph_smtp_sources_parse(root->outbound.source_ipv4, root->outbound.source_ipv6, &live->sources, err);
 }
 
 void ph_live_push(struct ph_live **newest, struct ph_live **fresh, struct ph_config *loaded)

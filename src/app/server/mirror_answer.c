@@ -7,6 +7,7 @@
 #include "app/mirror/offers.h"
 #include "app/mirror/site.h"
 #include "app/server/server.h"
+#include "base/local.h"
 #include "blob/spool_pool.h"
 
 /* An answer with content has a few MiB. A buffer of the pool saves writing it to a file and reading it back. */
@@ -24,15 +25,12 @@ static int write_spool(void *ctx, struct ph_bytes bytes, struct ph_error *err)
 static int answer_migration(const struct ph_admin *admin, struct ph_bytes request, struct ph_spool *out,
                             struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 256);
+    PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 256};
     struct ph_migration_store store = ph_admin_migration_store(admin, &arena);
     store.check = ph_mirrors_source_check(admin);
     store.reads_all_datacenters = admin->is_handing_over;
     struct pooled_answer answer = {out, ph_blob_spool_pool(store.blobs)};
-    const int result = ph_migration_answer(&store, request, write_spool, &answer, err);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_migration_answer(&store, request, write_spool, &answer, err);
 }
 
 static int append_text(const char *text, size_t len, void *ctx)
@@ -92,9 +90,7 @@ int ph_mirror_answer(void *ctx, const struct ph_admin_request *caller, struct ph
         record.at[0].i64 < PH_MIRROR_REPORT || record.at[0].i64 > PH_MIRROR_LAST) {
         return answer_migration(&server->admin, request, out, err);
     }
-    struct ph_buf answer = PH_BUF(SIZE_MAX);
-    int result = answer_own(server, caller, &record, &answer, err);
-    result = result == PH_OK && answer.len > 0 ? ph_spool_write(out, ph_buf_view(&answer), err) : result;
-    ph_buf_wipe(&answer);
-    return result;
+    PH_LOCAL(ph_buf_wipe) struct ph_buf answer = PH_BUF(SIZE_MAX);
+    PH_TRY(answer_own(server, caller, &record, &answer, err));
+    return answer.len > 0 ? ph_spool_write(out, ph_buf_view(&answer), err) : PH_OK;
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/server/outbound.h"
 
-#include <stdlib.h>
 #include <sys/resource.h>
 
 #include "app/config/router.h"
 #include "app/server/sandbox.h"
+#include "base/local.h"
 #include "delivery/outgoing/sending.h"
 
 /* Stalled destinations must leave file descriptors for incoming connections and the store. */
@@ -108,11 +108,8 @@ static int open_reports(struct ph_server_outbound *outbound, struct ph_layers *l
     if (config->sender[0] == '\0') {
         return PH_OK;
     }
-    const int result = ph_app_resolver_new(layers->config, layers->log, &outbound->report_resolver, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    char *path = ph_layers_path(layers->config, "dmarc-reports.jsonl");
+    PH_TRY(ph_app_resolver_new(layers->config, layers->log, &outbound->report_resolver, err));
+    PH_LOCAL_HEAP char *path = ph_layers_path(layers->config, "dmarc-reports.jsonl");
     const struct ph_dmarc_reports_options options = {
         .resolver = outbound->report_resolver,
         .clock = &ph_clock_system,
@@ -127,7 +124,6 @@ static int open_reports(struct ph_server_outbound *outbound, struct ph_layers *l
         .ctx = layers,
     };
     outbound->dmarc_reports = ph_dmarc_reports_new(&options);
-    free(path);
     return ph_dmarc_reports_start(outbound->dmarc_reports, err);
 }
 
@@ -148,18 +144,12 @@ int ph_server_outbound_open(struct ph_server_outbound *outbound, struct ph_layer
     if (layers->config->root->outbound.mode == PH_CONFIG_OUTBOUND_OFF) {
         return PH_OK;
     }
-    int result = outbound->routes == NULL ? open_routes(outbound, layers->config, err) : PH_OK;
-    if (result == PH_OK) {
-        result = ph_app_router_new(layers->config, outbound->routes, outbound->allows_direct, layers->db,
-                                   layers->log, &outbound->router, err);
-    }
-    if (result == PH_OK) {
-        result = open_clients(outbound, layers, pool, err);
-    }
-    if (result == PH_OK) {
-        result = open_runner(outbound, layers, pool, err);
-    }
-    return result == PH_OK ? open_reports(outbound, layers, err) : result;
+    PH_TRY(outbound->routes == NULL ? open_routes(outbound, layers->config, err) : PH_OK);
+    PH_TRY(ph_app_router_new(layers->config, outbound->routes, outbound->allows_direct, layers->db,
+                             layers->log, &outbound->router, err));
+    PH_TRY(open_clients(outbound, layers, pool, err));
+    PH_TRY(open_runner(outbound, layers, pool, err));
+    return open_reports(outbound, layers, err);
 }
 
 void ph_server_outbound_start(struct ph_server_outbound *outbound)

@@ -3,6 +3,7 @@
 #include "app/server/milters.h"
 #include "app/server/sandbox.h"
 #include "app/server/sandbox_ports.h"
+#include "base/local.h"
 #include "net/ports.h"
 
 static int check_paths(char *const *paths, unsigned count, const char *what, struct ph_error *err)
@@ -30,16 +31,15 @@ static int check_files(const struct ph_config_root *root, struct ph_error *err)
         {&root->sieve.global_directory, 1, "Sieve script"},
         {&root->rspamd.password_file, ph_server_milters_connect(root) ? 1 : 0, "password file"},
     };
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < sizeof keys / sizeof keys[0]; i++) {
-        result = check_paths(keys[i].paths, keys[i].count, keys[i].what, err);
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        PH_TRY(check_paths(keys[i].paths, keys[i].count, keys[i].what, err));
     }
-    for (unsigned i = 0; result == PH_OK && i < root->tls.certificates_count; i++) {
+    for (unsigned i = 0; i < root->tls.certificates_count; i++) {
         const struct ph_config_certificate *one = &root->tls.certificates[i];
         char *const paths[] = {one->certificate, one->key, one->alt_certificate, one->alt_key};
-        result = check_paths(paths, one->alt_key[0] == '\0' ? 2 : 4, "certificate", err);
+        PH_TRY(check_paths(paths, one->alt_key[0] == '\0' ? 2 : 4, "certificate", err));
     }
-    return result;
+    return PH_OK;
 }
 
 /* Keys that need a restart keep their running values, so only the others can need a new port. */
@@ -77,6 +77,6 @@ int ph_sandbox_check_reload(const struct ph_config *running, int landlock_versio
                        "startup; restart the server",
                        config->root->milters_count > 0 ? "milters" : "rspamd.controller_url");
     }
-    const int result = check_ports(running->root, config->root, err);
-    return result == PH_OK ? check_files(config->root, err) : result;
+    PH_TRY(check_ports(running->root, config->root, err));
+    return check_files(config->root, err);
 }

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/local.h"
 
 enum { HOSTS_BYTES_MAX = 16 * 1024 * 1024 };
 
@@ -60,7 +61,7 @@ static struct ph_bytes address_of(struct ph_bytes line, struct ph_bytes name)
 static struct addrinfo *find_in_hosts(lookup_fn *lookup, const char *name, const char *service,
                                       const struct addrinfo *hints)
 {
-    struct ph_buf text = PH_BUF(HOSTS_BYTES_MAX);
+    PH_LOCAL_BUF(text, HOSTS_BYTES_MAX);
     char piece[4096];
     ssize_t len = 0;
     while (!text.has_overflowed &&
@@ -78,7 +79,7 @@ static struct addrinfo *find_in_hosts(lookup_fn *lookup, const char *name, const
         if (address.len == 0) {
             continue;
         }
-        char *literal = ph_bytes_dup(address);
+        PH_LOCAL_HEAP char *literal = ph_bytes_dup(address);
         struct addrinfo *found = NULL;
         if (lookup(literal, service, &numeric, &found) == 0) {
             /* glibc's freeaddrinfo frees node by node, so lists can be joined. */
@@ -86,9 +87,7 @@ static struct addrinfo *find_in_hosts(lookup_fn *lookup, const char *name, const
                 tail = &(*tail)->ai_next;
             }
         }
-        free(literal);
     }
-    ph_buf_fini(&text);
     return list;
 }
 

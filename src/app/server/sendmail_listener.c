@@ -10,6 +10,7 @@
 #include "app/config/kind.h"
 #include "app/config/sendmail_paths.h"
 #include "app/server/server.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "smtp/local_message.h"
 
@@ -56,23 +57,21 @@ int ph_sendmail_listener_prepare(struct ph_server *server, struct ph_error *err)
     }
     listener->local.domain = config->domain;
     listener->local.allowed = ph_zalloc((config->users_count + 1) * sizeof listener->local.allowed[0]);
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < config->users_count; i++) {
-        result = allow_user(&listener->local, config->users[i], err);
+    for (unsigned i = 0; i < config->users_count; i++) {
+        PH_TRY(allow_user(&listener->local, config->users[i], err));
     }
-    if (result == PH_OK && listener->path != NULL && strcmp(listener->path, PH_SENDMAIL_SYSTEM_SOCKET) == 0) {
+    if (listener->path != NULL && strcmp(listener->path, PH_SENDMAIL_SYSTEM_SOCKET) == 0) {
         create_system_directory(&server->privileges);
     }
-    return result;
+    return PH_OK;
 }
 
 static bool is_directory_writable(const char *path)
 {
     const char *slash = strrchr(path, '/');
-    char *directory = ph_bytes_dup(ph_bytes_of(path, slash == NULL ? 0 : (size_t)(slash - path) + 1));
-    bool is_writable = faccessat(AT_FDCWD, directory, W_OK | X_OK, AT_EACCESS) == 0;
-    free(directory);
-    return is_writable;
+    PH_LOCAL_HEAP char *directory =
+        ph_bytes_dup(ph_bytes_of(path, slash == NULL ? 0 : (size_t)(slash - path) + 1));
+    return faccessat(AT_FDCWD, directory, W_OK | X_OK, AT_EACCESS) == 0;
 }
 
 /* Root binds the socket only where the server's user cannot, and so cannot swap it for a link either. */
@@ -102,10 +101,9 @@ int ph_sendmail_listener_open(struct ph_server *server, struct ph_error *err)
     if (server->sendmail.path == NULL) {
         return PH_OK;
     }
-    struct ph_buf address = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(address, SIZE_MAX);
     ph_buf_printf(&address, "unix:%s", server->sendmail.path);
     int result = bind_socket(server, ph_buf_cstr(&address), err);
-    ph_buf_fini(&address);
     if (result == PH_OK) {
         ph_log_event(&server->log, PH_LOG_INFO, "sendmail-socket", "%s", server->sendmail.path);
     } else if (server->config->root->sendmail.socket[0] == '\0') {

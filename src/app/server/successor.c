@@ -5,6 +5,7 @@
  */
 #include "app/server/server.h"
 #include "app/server/standby.h"
+#include "base/local.h"
 
 enum { TIMEOUT_MS = 3000, ANSWER_BYTES_MAX = 1024 };
 
@@ -48,13 +49,12 @@ int ph_successor_check(struct ph_server *server, struct ph_error *err)
     if (ph_flat_row_decode(ph_buf_view(&server->standby.peer_answer), ANSWER_TYPES, &peer, NULL) != PH_OK) {
         return PH_OK;
     }
-    int result = ph_standby_identity(server->layers.db, identity, err);
-    result = result == PH_OK ? ph_standby_get(server->layers.db, &own, err) : result;
+    PH_TRY(ph_standby_identity(server->layers.db, identity, err));
+    PH_TRY(ph_standby_get(server->layers.db, &own, err));
     /* After a switch and a promotion back, each store names the other. The one that was a copy last is the primary. */
     const bool is_newer = own.role == PH_STANDBY_PROMOTED && own.current_ms > peer.at[1].i64;
-    if (result != PH_OK || is_newer ||
-        !ph_bytes_eq(peer.at[0].bytes, ph_bytes_of(identity, sizeof identity))) {
-        return result;
+    if (is_newer || !ph_bytes_eq(peer.at[0].bytes, ph_bytes_of(identity, sizeof identity))) {
+        return PH_OK;
     }
     return ph_fail(err, PH_EINVALID,
                    "the server at %.80s was promoted from this store, and two servers would diverge: run "

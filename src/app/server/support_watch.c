@@ -15,6 +15,7 @@
 #include "auth/support.h"
 #include "auth/support_login.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 
@@ -180,8 +181,8 @@ static int tick(void *ctx, struct ph_error *err)
 
 static void audit(const struct ph_admin *admin, const struct ph_support_login *login)
 {
-    struct ph_buf actor = PH_BUF(SIZE_MAX);
-    json_t *arguments = json_pack("{s:s%}", "user", (const char *)login->user.ptr, login->user.len);
+    PH_LOCAL_BUF(actor, SIZE_MAX);
+    json_auto_t *arguments = json_pack("{s:s%}", "user", (const char *)login->user.ptr, login->user.len);
     ph_buf_str(&actor, "admin:");
     ph_buf_bytes(&actor, login->administrator);
     const struct ph_admin_request request = {
@@ -190,8 +191,6 @@ static void audit(const struct ph_admin *admin, const struct ph_support_login *l
         .by = &(struct ph_by){.protocol = login->protocol, .peer = login->peer},
         .actor = ph_buf_cstr(&actor)};
     ph_audit_record(admin, &request, PH_AUDIT_READ, PH_OK);
-    json_decref(arguments);
-    ph_buf_fini(&actor);
 }
 
 static int observe(void *ctx, const struct ph_support_login *login, struct ph_error *err)

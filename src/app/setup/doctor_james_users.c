@@ -10,6 +10,7 @@
 #include "account/unicode.h"
 #include "app/setup/doctor_james.h"
 #include "auth/password/james_password.h"
+#include "base/local.h"
 
 enum { TEXT_BYTES = 512 };
 
@@ -22,19 +23,15 @@ struct users {
 /* Reports whether a login with NAME finds the row of that name. */
 static bool is_login_name(struct ph_bytes name, bool has_domain)
 {
-    struct ph_arena arena;
-    struct ph_buf prepared = PH_BUF(PH_ADDRESS_MAX);
+    PH_LOCAL_ARENA(arena);
+    PH_LOCAL_BUF(prepared, PH_ADDRESS_MAX);
     struct ph_bytes canonical = {0};
-    ph_arena_init(&arena, 0);
     int result = ph_unicode_saslprep(name, PH_SASLPREP_QUERY, &prepared, NULL);
     if (result == PH_OK) {
         result = has_domain ? ph_address_canonical(ph_buf_view(&prepared), &arena, &canonical, NULL)
                             : ph_local_part_canonical(ph_buf_view(&prepared), &arena, &canonical, NULL);
     }
-    const bool is_same = result == PH_OK && ph_bytes_eq(canonical, name);
-    ph_buf_fini(&prepared);
-    ph_arena_fini(&arena);
-    return is_same;
+    return result == PH_OK && ph_bytes_eq(canonical, name);
 }
 
 static bool take_user(json_t *row, void *ctx)

@@ -31,7 +31,7 @@ static bool is_alike(const json_t *first, const json_t *other)
 /* Removes the findings that FIRST stands for from REST, and names their domains. */
 static void print_alike(FILE *out, const json_t *first, json_t *rest)
 {
-    json_t *domains = json_object();
+    json_auto_t *domains = json_object();
     for (size_t i = 0; i < json_array_size(rest);) {
         if (is_alike(first, json_array_get(rest, i))) {
             json_object_set_new(domains, ph_zone_text(json_array_get(rest, i), "domain"), json_true());
@@ -52,12 +52,11 @@ static void print_alike(FILE *out, const json_t *first, json_t *rest)
     if (named > 0) {
         (void)fputs(": see posthouse doctor DOMAIN\n", out);
     }
-    json_decref(domains);
 }
 
 static void print_findings(FILE *out, const json_t *findings, const char *state, const char *mark)
 {
-    json_t *rest = json_array();
+    json_auto_t *rest = json_array();
     for (size_t i = 0; i < json_array_size(findings); i++) {
         if (strcmp(ph_zone_text(json_array_get(findings, i), "state"), state) == 0) {
             json_array_append(rest, json_array_get(findings, i));
@@ -72,7 +71,6 @@ static void print_findings(FILE *out, const json_t *findings, const char *state,
         print_line(out, "         -> ", ph_zone_text(finding, "do"));
         print_alike(out, finding, rest);
     }
-    json_decref(rest);
 }
 
 void ph_doctor_print_summary(const struct ph_doctor *doctor, FILE *out)

@@ -13,6 +13,7 @@
 
 #include "app/command/terminal.h"
 #include "app/setup/init.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 /* Root keeps the file, so that the server cannot replace it. */
@@ -72,16 +73,15 @@ int ph_key_file_install(const char *path, const struct ph_master_key *key, struc
     if (access(path, F_OK) == 0) {
         return PH_OK;
     }
-    char *copy = ph_strdup(path);
-    const int result = ph_init_directories(dirname(copy), err); /* NOLINT(concurrency-mt-unsafe) */
-    free(copy);
-    return result == PH_OK ? ph_key_file_write(path, key, err) : result;
+    PH_LOCAL_HEAP char *copy = ph_strdup(path);
+    PH_TRY(ph_init_directories(dirname(copy), err)); /* NOLINT(concurrency-mt-unsafe) */
+    return ph_key_file_write(path, key, err);
 }
 
 int ph_cli_key_generate(const struct ph_cli_call *call)
 {
     struct ph_error err = {0};
-    struct ph_master_key *key = ph_master_key_generate(call->words[0]);
+    PH_LOCAL(ph_master_key_free) struct ph_master_key *key = ph_master_key_generate(call->words[0]);
     const int code = ph_key_file_write(key->path, key, &err) == PH_OK ? EX_OK : ph_cli_report(call, &err);
     if (code == EX_OK && ph_cli_has(call, PH_CLI_JSON)) {
         printf("{\"fingerprint\": \"%s\"}\n", key->fingerprint);
@@ -92,6 +92,5 @@ int ph_cli_key_generate(const struct ph_cli_call *call)
             "posthouse: note: no backup contains %s. Keep a copy on another machine: without it, the mail is lost\n",
             key->path);
     }
-    ph_master_key_free(&key);
     return code;
 }

@@ -32,12 +32,10 @@ bool ph_zone_key_digest(const struct ph_config *config, char out_hex[PH_X509_DIG
     if (!ph_config_has_acme(config->root)) {
         return ph_zone_configured_digest(config, out_hex);
     }
-    json_t *items = NULL;
+    json_auto_t *items = NULL;
     const int result =
         read_items(config, "certificate list", "name", config->root->hostname, &items, &(struct ph_error){0});
-    const bool is_found = ph_zone_listed_digest(result == PH_OK ? items : NULL, out_hex);
-    json_decref(items);
-    return is_found;
+    return ph_zone_listed_digest(result == PH_OK ? items : NULL, out_hex);
 }
 
 static void print_policy(const json_t *mta_sts, FILE *out)

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <grp.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,6 +10,7 @@
 #include "admin/client.h"
 #include "admin/operations/run.h"
 #include "app/storage/layers.h"
+#include "base/local.h"
 #include "base/thread.h"
 
 enum { LOCK_PATIENCE_MS = 10000, LOCK_PAUSE_MS = 50 };
@@ -67,11 +67,11 @@ static int run_without_store(const struct ph_config *config, const struct ph_adm
                              .data_dir = config->root->data_dir,
                              .version = PH_VERSION};
     struct ph_error missing = {0};
-    const int result = ph_admin_run(&admin, request, sink, out_result, err);
-    if (result == PH_OK && ph_layers_require_store(config, &missing) != PH_OK) {
+    PH_TRY(ph_admin_run(&admin, request, sink, out_result, err));
+    if (ph_layers_require_store(config, &missing) != PH_OK) {
         json_object_set_new(*out_result, "warning", json_string(missing.text));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- In the server, if one runs ---- */
@@ -103,7 +103,7 @@ int ph_ask(const struct ph_config *config, const struct ph_admin_request *reques
            const struct ph_admin_sink *sink, enum ph_ask_store store, json_t **out_result,
            struct ph_error *err)
 {
-    char *socket_path = ph_layers_path(config, "admin.sock");
+    PH_LOCAL_HEAP char *socket_path = ph_layers_path(config, "admin.sock");
     bool is_early = false;
     int result = PH_OK;
     for (unsigned waited_ms = 0;; waited_ms += LOCK_PAUSE_MS) {
@@ -114,6 +114,5 @@ int ph_ask(const struct ph_config *config, const struct ph_admin_request *reques
         /* The store is locked by a server that starts or stops, or by another command. That does not last long. */
         ph_sleep_ms(LOCK_PAUSE_MS);
     }
-    free(socket_path);
     return result;
 }

@@ -3,6 +3,7 @@
 
 #include "app/storage/cassandra.h"
 #include "app/storage/layers.h"
+#include "base/local.h"
 #include "db/sqlite/sqlite.h"
 #include "store/account/secret.h"
 
@@ -14,11 +15,9 @@ int ph_app_encryption_prepare(const struct ph_config *config, struct ph_db_key_r
     if (config->master_key == NULL) {
         return PH_OK;
     }
-    const int result = ph_key_row_create(config->master_key, &row, err);
-    if (result == PH_OK) {
-        ph_key_row_format(&row, out_row);
-    }
-    return result;
+    PH_TRY(ph_key_row_create(config->master_key, &row, err));
+    ph_key_row_format(&row, out_row);
+    return PH_OK;
 }
 
 static int open_row(const struct ph_config *config, const struct ph_key_row *row,
@@ -67,10 +66,8 @@ int ph_app_encryption_open(const struct ph_config *config, struct ph_db *db, str
 int ph_app_encryption_check_row(const struct ph_config *config, const struct ph_key_row *row,
                                 struct ph_error *err)
 {
-    struct ph_cipher *cipher = NULL;
-    const int result = open_row(config, row, &cipher, err);
-    ph_cipher_free(&cipher);
-    return result;
+    PH_LOCAL(ph_cipher_free) struct ph_cipher *cipher = NULL;
+    return open_row(config, row, &cipher, err);
 }
 
 static int read_stored(const struct ph_config *config, struct ph_db_key_row *out_stored, struct ph_error *err)
@@ -87,7 +84,7 @@ int ph_app_encryption_check(const struct ph_config *config, struct ph_key_row *o
 {
     struct ph_db_key_row stored = {0};
     *out_row = (struct ph_key_row){0};
-    int result = read_stored(config, &stored, err);
-    result = result == PH_OK ? ph_key_row_parse(&stored, out_row, err) : result;
-    return result == PH_OK ? ph_app_encryption_check_row(config, out_row, err) : result;
+    PH_TRY(read_stored(config, &stored, err));
+    PH_TRY(ph_key_row_parse(&stored, out_row, err));
+    return ph_app_encryption_check_row(config, out_row, err);
 }

@@ -3,6 +3,7 @@
 
 #include "admin/account/account_data.h"
 #include "admin/account/user_rename.h"
+#include "base/local.h"
 #include "db/optional.h"
 #include "mailbox/user/quota.h"
 
@@ -94,12 +95,9 @@ int ph_app_ldap_check(const struct ph_config *config, struct ph_error *err)
 static int prepare_name(void *ctx, struct ph_bytes user, struct ph_error *err)
 {
     const struct ph_admin admin = ph_layers_admin(ctx);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const int result = ph_account_prepare_name(
+    PH_LOCAL_ARENA(arena);
+    return ph_account_prepare_name(
         &(struct ph_account_job){.admin = &admin, .user = user, .arena = &arena, .err = err});
-    ph_arena_fini(&arena);
-    return result;
 }
 
 static int rename_user(void *ctx, struct ph_bytes from, struct ph_bytes to, struct ph_error *err)
@@ -115,14 +113,13 @@ static int set_quota(void *ctx, struct ph_bytes user, const uint64_t *bytes, str
     const struct ph_access administrator = {.is_administrator = true};
     const uint64_t max = bytes == NULL || *bytes == 0 ? PH_QUOTA_UNLIMITED : *bytes;
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
-    const int result = ph_store_quota_limits_get(layers->db, user, limits, err);
+    PH_TRY(ph_store_quota_limits_get(layers->db, user, limits, err));
     const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
     const bool is_current =
         own->is_set[PH_QUOTA_OCTETS] ? bytes != NULL && own->max[PH_QUOTA_OCTETS] == max : bytes == NULL;
-    return result != PH_OK || is_current
-               ? result
-               : ph_quota_set(layers->mailboxes, &administrator, PH_QUOTA_USER, user, PH_QUOTA_OCTETS,
-                              bytes == NULL ? NULL : &max, err);
+    return is_current ? PH_OK
+                      : ph_quota_set(layers->mailboxes, &administrator, PH_QUOTA_USER, user, PH_QUOTA_OCTETS,
+                                     bytes == NULL ? NULL : &max, err);
 }
 
 int ph_app_ldap_open(struct ph_layers *layers, struct ph_error *err)

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/local.h"
+
 bool ph_residency_allows(const struct ph_config_cassandra *section, const char *datacenter)
 {
     for (unsigned i = 0; i < section->allowed_datacenters_count; i++) {
@@ -43,13 +45,12 @@ int ph_residency_check_replication(const struct ph_config_cassandra *section,
     }
     char source[96];
     (void)snprintf(source, sizeof source, "the replication of keyspace %.48s", section->keyspace);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < topology->count; i++) {
+    for (size_t i = 0; i < topology->count; i++) {
         if (topology->list[i].copies > 0) {
-            result = ph_residency_check_name(section, source, topology->list[i].name, err);
+            PH_TRY(ph_residency_check_name(section, source, topology->list[i].name, err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* ADDRESS has a port, which a contact point may leave out. */
@@ -68,13 +69,12 @@ static bool is_contact_point(const struct ph_config_cassandra *section, const ch
 int ph_residency_check_nodes(const struct ph_config_cassandra *section, const struct ph_cql_node *nodes,
                              size_t count, struct ph_error *err)
 {
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (nodes[i].is_asked || is_contact_point(section, nodes[i].address)) {
             char source[96];
             (void)snprintf(source, sizeof source, "the contacted node %.64s", nodes[i].address);
-            result = ph_residency_check_name(section, source, nodes[i].datacenter, err);
+            PH_TRY(ph_residency_check_name(section, source, nodes[i].datacenter, err));
         }
     }
-    return result;
+    return PH_OK;
 }

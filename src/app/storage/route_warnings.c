@@ -6,6 +6,7 @@
 #include "admin/client.h"
 #include "admin/operations/run.h"
 #include "app/storage/layers.h"
+#include "base/local.h"
 #include "outbound/route/domain.h"
 
 struct patterns {
@@ -57,9 +58,8 @@ void ph_config_warn_of_routes(const struct ph_config *config, struct ph_admin *a
              "set outbound.mode to direct or relay, or remove the routes");
         return;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    json_t *answer = ask_for_domains(config, admin);
+    PH_LOCAL_ARENA(arena);
+    json_auto_t *answer = ask_for_domains(config, admin);
     const json_t *unrouted = json_object_get(answer, "unrouted_domains");
     struct patterns *routes = ph_arena_alloc(&arena, outbound->routes_count * sizeof *routes);
     for (unsigned i = 0; i < outbound->routes_count; i++) {
@@ -95,6 +95,4 @@ void ph_config_warn_of_routes(const struct ph_config *config, struct ph_admin *a
                                  domain));
         }
     }
-    json_decref(answer);
-    ph_arena_fini(&arena);
 }

@@ -16,6 +16,7 @@
 #include "app/storage/encryption.h"
 #include "app/storage/site_files-private.h"
 #include "auth/auth.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { PIECE_BYTES = 16384, SITE_BYTES_MAX = 16 << 20, SITE_BYTES_MIN = 768 << 10, ENTRY_BYTES = 256 };
@@ -72,26 +73,23 @@ bool ph_site_is_plain_path(const char *path)
 
 char *ph_site_plain_path(const char *path)
 {
-    struct ph_buf plain = PH_BUF(SIZE_MAX);
-    char *here = path[0] == '/' ? NULL : getcwd(NULL, 0);
+    PH_LOCAL_BUF(plain, SIZE_MAX);
+    PH_LOCAL_HEAP char *here = path[0] == '/' ? NULL : getcwd(NULL, 0);
     ph_buf_str(&plain, here == NULL || here[1] == '\0' ? "" : here);
     for (const char *at = path + strspn(path, "/"); *at != '\0'; at += strspn(at, "/")) {
         const size_t len = strcspn(at, "/");
         if (len > 1 || at[0] != '.') {
             ph_buf_printf(&plain, "/%.*s", (int)len, at);
         }
-        char *real = len == 2 && strncmp(at, "..", 2) == 0 ? realpath(ph_buf_cstr(&plain), NULL) : NULL;
+        PH_LOCAL_HEAP char *real =
+            len == 2 && strncmp(at, "..", 2) == 0 ? realpath(ph_buf_cstr(&plain), NULL) : NULL;
         if (real != NULL) {
             ph_buf_clear(&plain);
             ph_buf_str(&plain, real[1] == '\0' ? "" : real);
         }
-        free(real);
         at += len;
     }
-    char *result = ph_strdup(ph_buf_cstr(&plain));
-    ph_buf_fini(&plain);
-    free(here);
-    return result;
+    return ph_strdup(ph_buf_cstr(&plain));
 }
 
 /* ---- Collecting ---- */
@@ -119,12 +117,11 @@ static void add_parents(json_t *site, const char *path)
 {
     for (const char *end = strchr(path + 1, '/'); end != NULL; end = strchr(end + 1, '/')) {
         json_t *directories = json_object_get(site, "directories");
-        char *parent = ph_bytes_dup(ph_bytes_of(path, (size_t)(end - path)));
+        PH_LOCAL_HEAP char *parent = ph_bytes_dup(ph_bytes_of(path, (size_t)(end - path)));
         struct stat info;
         if (json_object_get(directories, parent) == NULL && stat(parent, &info) == 0) {
             json_object_set_new(directories, parent, describe(&info));
         }
-        free(parent);
     }
 }
 
@@ -146,8 +143,8 @@ static void add_file(struct collection *c, const char *key, const char *path)
         ph_site_omit(c->site, key, path, "its name is not valid UTF-8, or has a control character");
         return;
     }
-    struct ph_buf content = PH_BUF(PH_SITE_FILE_BYTES_MAX);
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf content = PH_BUF(PH_SITE_FILE_BYTES_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf text = PH_BUF(SIZE_MAX);
     struct stat info = {0};
     const int errnum = stat(path, &info) != 0 ? errno : ph_site_read_file(path, &content);
     ph_base64_encode(ph_buf_view(&content), &text);
@@ -166,8 +163,6 @@ static void add_file(struct collection *c, const char *key, const char *path)
         add_parents(c->site, path);
         c->bytes_left -= cost;
     }
-    ph_buf_wipe(&content);
-    ph_buf_wipe(&text);
 }
 
 static int is_visible(const struct dirent *entry)
@@ -198,14 +193,13 @@ static void add_directory(struct collection *c, const char *key, const char *pat
 
 static void add_path(struct collection *c, const char *key, const char *given)
 {
-    char *path = ph_site_plain_path(given);
+    PH_LOCAL_HEAP char *path = ph_site_plain_path(given);
     struct stat info;
     if (ph_site_is_plain_path(path) && stat(path, &info) == 0 && S_ISDIR(info.st_mode)) {
         add_directory(c, key, path, &info);
     } else {
         add_file(c, key, path);
     }
-    free(path);
 }
 
 json_t *ph_site_files_collect(const struct ph_config *config)

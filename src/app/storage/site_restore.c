@@ -15,6 +15,7 @@
 
 #include "app/storage/site_files-private.h"
 #include "auth/auth.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { FILE_MODE_MASK = 0666, DIRECTORY_MODE_MASK = 0755 };
@@ -141,15 +142,14 @@ static int enter(const struct pass *pass, int *fd, const char *path, const char 
 static int walk(const struct pass *pass, const char *path, size_t len, int *out_fd)
 {
     *out_fd = open(pass->root[0] == '\0' ? "/" : pass->root, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int result = *out_fd < 0 && (pass->is_writing || errno != ENOENT) ? fail_path(pass, "") : PH_OK;
-    for (size_t at = 0; at < len && result == PH_OK;) {
+    PH_TRY(*out_fd < 0 && (pass->is_writing || errno != ENOENT) ? fail_path(pass, "") : PH_OK);
+    for (size_t at = 0; at < len;) {
         const size_t end = at + 1 + strcspn(path + at + 1, "/");
-        char *part = ph_bytes_dup(ph_bytes_of(path, end));
-        result = enter(pass, out_fd, part, part + at + 1);
-        free(part);
+        PH_LOCAL_HEAP char *part = ph_bytes_dup(ph_bytes_of(path, end));
+        PH_TRY(enter(pass, out_fd, part, part + at + 1));
         at = end;
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Files ---- */
@@ -250,29 +250,26 @@ static char *resolve_parent(const char *path)
 static int restore_file(const struct pass *pass, const json_t *entry, size_t index)
 {
     const struct ph_site_restore_options *options = pass->options;
-    char *chosen =
+    PH_LOCAL_HEAP char *chosen =
         is_config(entry) && options->config_path != NULL ? resolve_parent(options->config_path) : NULL;
     const char *path = chosen != NULL ? chosen : json_string_value(json_object_get(entry, "path"));
-    struct ph_buf content = PH_BUF(PH_SITE_FILE_BYTES_MAX);
-    int result = PH_OK;
+    PH_LOCAL(ph_buf_wipe) struct ph_buf content = PH_BUF(PH_SITE_FILE_BYTES_MAX);
     if (path == NULL || !ph_site_is_plain_path(path) || !json_is_integer(json_object_get(entry, "mode")) ||
         !decode(entry, &content)) {
-        result = ph_fail(pass->err, PH_ECORRUPT, "site.json: file %zu has an invalid path, mode or content",
-                         index + 1);
+        return ph_fail(pass->err, PH_ECORRUPT, "site.json: file %zu has an invalid path, mode or content",
+                       index + 1);
     } else {
         char whole[2 * PATH_MAX];
         (void)snprintf(whole, sizeof whole, "%s%s", pass->root, path);
         const enum ph_site_file_outcome outcome = outcome_for(pass, whole, ph_buf_view(&content));
         if (outcome == PH_SITE_FILE_WRITTEN || outcome == PH_SITE_FILE_REPLACED) {
-            result = place(pass, entry, path, ph_buf_view(&content), outcome == PH_SITE_FILE_REPLACED);
+            PH_TRY(place(pass, entry, path, ph_buf_view(&content), outcome == PH_SITE_FILE_REPLACED));
         }
-        if (result == PH_OK && pass->is_reporting && options->report != NULL) {
+        if (pass->is_reporting && options->report != NULL) {
             options->report(options->ctx, whole, outcome);
         }
     }
-    ph_buf_wipe(&content);
-    free(chosen);
-    return result;
+    return PH_OK;
 }
 
 /* Creates a directory that the configuration names, because it may have no files. */
@@ -316,8 +313,8 @@ int ph_site_files_restore(const json_t *site, const struct ph_site_restore_optio
 {
     struct pass pass = {
         .site = site, .options = options, .root = options->root == NULL ? "" : options->root, .err = err};
-    const int result = run(&pass);
+    PH_TRY(run(&pass));
     pass.is_writing = !options->is_dry_run;
     pass.is_reporting = true;
-    return result == PH_OK ? run(&pass) : result;
+    return run(&pass);
 }

@@ -15,6 +15,7 @@
 #include "app/storage/encryption.h"
 #include "app/storage/layers.h"
 #include "app/storage/site_files.h"
+#include "base/local.h"
 #include "base/thread.h"
 #include "db/encryption.h"
 #include "task/backup/encrypted_site.h"
@@ -83,17 +84,15 @@ static json_t *list_names(const char *const *names, size_t count, struct ph_aren
 static int read_selection(struct run *run, struct ph_error *err)
 {
     struct ph_migration_selection *s = &run->options.selection;
-    int result = ph_cli_names(run->call, PH_CLI_DOMAIN, &run->arena, &s->domains, &s->domain_count, err);
-    if (result == PH_OK) {
-        result = ph_cli_names(run->call, PH_CLI_USER, &run->arena, &s->users, &s->user_count, err);
-    }
-    if (result == PH_OK && is_partial(run->call)) {
+    PH_TRY(ph_cli_names(run->call, PH_CLI_DOMAIN, &run->arena, &s->domains, &s->domain_count, err));
+    PH_TRY(ph_cli_names(run->call, PH_CLI_USER, &run->arena, &s->users, &s->user_count, err));
+    if (is_partial(run->call)) {
         json_object_set_new(run->about, "selection",
                             json_pack("{s:o, s:o}", "domains",
                                       list_names(s->domains, s->domain_count, &run->arena), "users",
                                       list_names(s->users, s->user_count, &run->arena)));
     }
-    return result;
+    return PH_OK;
 }
 
 static void add_omission(json_t *site, const char *key, const char *path, const char *reason)
@@ -121,11 +120,10 @@ static json_t *collect_site(const struct run *run)
 
 static int find_directory(struct run *run, struct ph_error *err)
 {
-    json_t *arguments = json_object();
+    json_auto_t *arguments = json_object();
     const int result = ph_cli_put_arguments(run->call, run->config, arguments, err);
     const char *directory = json_string_value(json_object_get(arguments, "directory"));
     run->backup.directory = result == PH_OK ? ph_arena_strdup(&run->arena, ph_bytes_str(directory)) : NULL;
-    json_decref(arguments);
     return result;
 }
 
@@ -134,16 +132,13 @@ static int find_directory(struct run *run, struct ph_error *err)
 static int open_copy(struct run *run, struct ph_error *err)
 {
     const struct ph_master_key *key = ph_side_store_key(run->config);
-    json_t *description =
+    json_auto_t *description =
         json_pack("{s:s, s:O*, s:s*}", "source", run->source.identity, "selection",
                   json_object_get(run->about, "selection"), "key", key == NULL ? NULL : key->fingerprint);
-    char *text = json_dumps(description, JSON_SORT_KEYS);
-    const int result = ph_copy_directory_open(&run->copy, run->config, run->backup.directory,
-                                              ph_arena_printf(&run->arena, "%s\n", text),
-                                              run->source.separator, &run->arena, err);
-    free(text);
-    json_decref(description);
-    return result;
+    PH_LOCAL_HEAP char *text = json_dumps(description, JSON_SORT_KEYS);
+    return ph_copy_directory_open(&run->copy, run->config, run->backup.directory,
+                                  ph_arena_printf(&run->arena, "%s\n", text), run->source.separator,
+                                  &run->arena, err);
 }
 
 /* On Cassandra a pass cannot see that a message has left a mailbox that it had yet to read for one that it had read. A later pass
@@ -203,11 +198,8 @@ static int update_copy(struct run *run, struct ph_error *err)
     run->pass.watch_ctx = run;
     bool is_current = false;
     for (unsigned passes = 1; passes <= PASSES_MAX; passes++) {
-        const int result = run_pass(run, &options, err);
+        PH_TRY(run_pass(run, &options, err));
         is_current = is_current || run->pass.counts.current_us >= begun_us;
-        if (result != PH_OK) {
-            return result;
-        }
         if (is_current && has_seen_moves(run, passes)) {
             note_late_moves(run);
             return PH_OK;
@@ -251,12 +243,11 @@ static const struct ph_admin_sink no_report = {.item = ignore_item};
 /* Reads when the source's last erasure began; 0 if never. */
 static int ask_erasure(struct run *run, uint64_t *out_erased_ms, struct ph_error *err)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const int result = ph_channel_ask(run->pass.source, "erase",
                                       json_pack("{s:b, s:b}", "dry-run", true, "state_only", true), NULL,
                                       &no_report, &answer, err);
     *out_erased_ms = (uint64_t)json_integer_value(json_object_get(answer, "erased_ms"));
-    json_decref(answer);
     return result;
 }
 
@@ -265,7 +256,7 @@ static int erase_copy(struct run *run, uint64_t source_ms, struct ph_error *err)
 {
     struct ph_channel *copy = run->copy.store.channel;
     struct ph_erasure_state state;
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int result = ph_erasure_state_get(ph_channel_admin(copy)->db, &state, err);
     if (result == PH_OK && source_ms != 0 && state.source_ms != source_ms) {
         result = ph_channel_ask(copy, "erase", json_pack("{s:I}", "source_ms", (json_int_t)source_ms), NULL,
@@ -278,17 +269,16 @@ static int erase_copy(struct run *run, uint64_t source_ms, struct ph_error *err)
             "remove that directory\n",
             run->copy.path);
     }
-    json_decref(answer);
     return result;
 }
 
 static int copy_and_save(struct run *run, struct ph_error *err)
 {
     uint64_t erased_ms = 0;
-    int result = ask_erasure(run, &erased_ms, err);
-    result = result == PH_OK ? update_copy(run, err) : result;
-    result = result == PH_OK ? erase_copy(run, erased_ms, err) : result;
-    return result == PH_OK ? make_generation(run, err) : result;
+    PH_TRY(ask_erasure(run, &erased_ms, err));
+    PH_TRY(update_copy(run, err));
+    PH_TRY(erase_copy(run, erased_ms, err));
+    return make_generation(run, err);
 }
 
 /* ---- The command ---- */
@@ -296,22 +286,19 @@ static int copy_and_save(struct run *run, struct ph_error *err)
 /* The source may be read through its server, which does not show that this command has the right key for the copy. */
 static int check_keys(const struct ph_config *config, struct ph_error *err)
 {
-    const int result = ph_app_encryption_check(config, &(struct ph_key_row){0}, err);
-    return result == PH_OK && config->side_key != NULL ? ph_master_key_check(config->side_key, err) : result;
+    PH_TRY(ph_app_encryption_check(config, &(struct ph_key_row){0}, err));
+    return config->side_key != NULL ? ph_master_key_check(config->side_key, err) : PH_OK;
 }
 
 static int back_up(struct run *run, struct ph_error *err)
 {
     struct ph_error cause = {0};
-    int result = ph_cli_pass_ask_source(&run->pass, &run->source, err);
-    result = result == PH_OK ? check_keys(run->config, err) : result;
-    result = result == PH_OK ? ph_backup_admit(&run->backup, err) : result;
-    result = result == PH_OK ? ph_backup_check_space(&run->backup, 0, err) : result;
-    result = result == PH_OK ? open_copy(run, err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
-    result = copy_and_save(run, &cause);
+    PH_TRY(ph_cli_pass_ask_source(&run->pass, &run->source, err));
+    PH_TRY(check_keys(run->config, err));
+    PH_TRY(ph_backup_admit(&run->backup, err));
+    PH_TRY(ph_backup_check_space(&run->backup, 0, err));
+    PH_TRY(open_copy(run, err));
+    const int result = copy_and_save(run, &cause);
     /* The source has the recorded identity, so it differs only if it was restored. */
     const bool was_restored = run->pass.counts.is_other_source;
     const bool is_damaged = result == PH_ECORRUPT && !run->pass.has_source_failed;
@@ -319,19 +306,18 @@ static int back_up(struct run *run, struct ph_error *err)
         *err = cause;
         return result;
     }
-    result = ph_copy_directory_renew(&run->copy, was_restored ? "the store was restored" : cause.text, err);
-    return result == PH_OK ? copy_and_save(run, err) : result;
+    PH_TRY(ph_copy_directory_renew(&run->copy, was_restored ? "the store was restored" : cause.text, err));
+    return copy_and_save(run, err);
 }
 
 static void print_result(const struct run *run)
 {
-    json_t *result = ph_backup_state_result(&run->counts, run->site);
+    json_auto_t *result = ph_backup_state_result(&run->counts, run->site);
     json_object_set_new(result, "copied", json_integer((json_int_t)run->copied));
     if (ph_cli_has(run->call, PH_CLI_JSON)) {
         json_object_set(result, "problems", run->pass.problems);
     }
     ph_cli_backup_print_made(run->call, run->backup.directory, result);
-    json_decref(result);
 }
 
 static int run_backup(struct run *run)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "app/command/terminal.h"
+#include "base/local.h"
 #include "base/path_error.h"
 #include "blob/segment/store.h"
 
@@ -64,11 +65,11 @@ static int check_segments(struct ph_copy_directory *copy, struct ph_error *err)
 {
     struct ph_blob_store *blobs = ph_channel_admin(copy->store.channel)->blobs;
     struct ph_segment_stats stats = {0};
-    int result = ph_segment_store_look_for_away(blobs, err);
-    result = result == PH_OK ? ph_segment_store_stats(blobs, &stats, err) : result;
-    return result == PH_OK && stats.away_segments + stats.kept_segments + stats.removed_lost > 0
+    PH_TRY(ph_segment_store_look_for_away(blobs, err));
+    PH_TRY(ph_segment_store_stats(blobs, &stats, err));
+    return stats.away_segments + stats.kept_segments + stats.removed_lost > 0
                ? ph_fail(err, PH_ECORRUPT, "some of its segments are missing or damaged")
-               : result;
+               : PH_OK;
 }
 
 static int reopen(struct ph_copy_directory *copy, struct ph_error *err)
@@ -96,10 +97,7 @@ int ph_copy_directory_open(struct ph_copy_directory *copy, const struct ph_confi
                                        .separator = separator,
                                        .fd = -1};
     const char *file = ph_arena_printf(arena, "%s/copy.json", directory);
-    const int result = lock(copy, directory, file, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(lock(copy, directory, file, err));
     const size_t size = strlen(description) + 1;
     char *recorded = ph_arena_alloc(arena, size);
     const ssize_t len = pread(copy->fd, recorded, size, 0);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `backup --list`, and the output of the other forms of `backup` and `restore`. */
-#include <stdlib.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -9,6 +8,7 @@
 #include "app/cli/output/readable.h"
 #include "app/command/terminal.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/plural.h"
 #include "base/rfc3339.h"
 
@@ -41,12 +41,11 @@ void ph_cli_backup_print_counts(const struct ph_cli_call *call, const struct ph_
                                 json_t *more)
 {
     if (ph_cli_has(call, PH_CLI_JSON)) {
-        json_t *all = json_pack("{s:s, s:I, s:I, s:I}", "generation", counts->generation, "files",
-                                (json_int_t)counts->files, "octets", (json_int_t)counts->octets, "missing",
-                                (json_int_t)counts->missing);
+        json_auto_t *all = json_pack("{s:s, s:I, s:I, s:I}", "generation", counts->generation, "files",
+                                     (json_int_t)counts->files, "octets", (json_int_t)counts->octets,
+                                     "missing", (json_int_t)counts->missing);
         json_object_update(all, more);
         ph_cli_backup_print_json(all);
-        json_decref(all);
         return;
     }
     printf("%s: %s, %llu bytes\n", counts->generation, PH_PLURAL(counts->files, "file"),
@@ -97,7 +96,7 @@ void ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
 
 void ph_cli_backup_print_made(const struct ph_cli_call *call, const char *directory, json_t *result)
 {
-    json_t *manifest = NULL;
+    json_auto_t *manifest = NULL;
     json_t *damaged = NULL;
     if (ph_json_number(result, "damaged") > 0 &&
         ph_backup_read_manifest(directory, ph_json_text_or_empty(result, "generation"), &manifest, NULL) ==
@@ -111,7 +110,6 @@ void ph_cli_backup_print_made(const struct ph_cli_call *call, const char *direct
         ph_backup_describe_damage(json_array_get(damaged, i), text);
         ph_terminal_printf(stderr, "posthouse: damaged: %s\n", text);
     }
-    json_decref(manifest);
     ph_cli_backup_warn_of_future(directory);
 }
 
@@ -180,7 +178,7 @@ static int add_item(const char *generation, void *ctx)
     ph_rfc3339_format((int64_t)(ph_backup_time_us(generation) / 1000), 0, time);
     json_t *item = json_pack("{s:s, s:s, s:b}", "generation", generation, "time", time, "future",
                              ph_backup_is_future(generation));
-    json_t *manifest = NULL;
+    json_auto_t *manifest = NULL;
     struct ph_error reason = {0};
     if (ph_backup_read_manifest(listing->directory, generation, &manifest, &reason) == PH_OK) {
         add_summary(item, manifest);
@@ -189,7 +187,6 @@ static int add_item(const char *generation, void *ctx)
         json_object_set_new(item, "error", text != NULL ? text : json_string("its manifest cannot be read"));
         listing->has_damage = true;
     }
-    json_decref(manifest);
     /* The last item is the one that a restore chooses. */
     json_array_insert_new(listing->items,
                           ph_json_flag(item, "future") ? listing->future++ : json_array_size(listing->items),
@@ -208,7 +205,7 @@ static void print_item(const json_t *item)
         return;
     }
     const json_t *selection = json_object_get(item, "selection");
-    char *names = json_dumps(selection, JSON_COMPACT);
+    PH_LOCAL_HEAP char *names = json_dumps(selection, JSON_COMPACT);
     printf("%lld bytes  ", ph_json_number(item, "octets"));
     print_text(names == NULL ? "whole store" : "only ", names == NULL ? "" : names);
     printf(", site files: %zu, days of history: %lld", json_array_size(json_object_get(item, "site_files")),
@@ -226,7 +223,6 @@ static void print_item(const json_t *item)
     }
     putchar('\n');
     ph_cli_backup_print_omitted(json_object_get(item, "omitted"), "    ");
-    free(names);
 }
 
 int ph_cli_backup_list(const struct ph_cli_call *call)

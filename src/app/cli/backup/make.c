@@ -21,6 +21,7 @@
 #include "app/storage/layers.h"
 #include "app/storage/site_files.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "task/backup/encrypted_site.h"
 
@@ -29,14 +30,11 @@
 /* Reports whether INNER is OUTER or a path within it. */
 static bool is_within(const char *inner, const char *outer)
 {
-    char *one = realpath(inner, NULL);
-    char *other = realpath(outer, NULL);
+    PH_LOCAL_HEAP char *one = realpath(inner, NULL);
+    PH_LOCAL_HEAP char *other = realpath(outer, NULL);
     const size_t len = other == NULL ? 0 : strlen(other);
-    const bool is_found = one != NULL && other != NULL && strncmp(one, other, len) == 0 &&
-                          (one[len] == '\0' || one[len] == '/');
-    free(one);
-    free(other);
-    return is_found;
+    return one != NULL && other != NULL && strncmp(one, other, len) == 0 &&
+           (one[len] == '\0' || one[len] == '/');
 }
 
 int ph_cli_backup_prepare(const struct ph_config *config, struct ph_backup_options *options,
@@ -82,13 +80,12 @@ void ph_cli_backup_record(struct ph_channel *channel, const char *directory,
                           const struct ph_backup_counts *counts, const char *failure)
 {
     struct ph_error reason = {0};
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     json_t *arguments = ph_backup_state_arguments(directory, counts, failure);
     if (ph_channel_ask(channel, "backup record", arguments, NULL, NULL, &answer, &reason) != PH_OK) {
         ph_terminal_printf(stderr, "posthouse: warning: the outcome was not recorded in the store: %s\n",
                            reason.text);
     }
-    json_decref(answer);
 }
 
 /* ---- The backup ---- */
@@ -150,14 +147,11 @@ static int write_generation(struct run *run, const json_t *snapshot)
     if (strlen(options->source) != PH_BACKUP_IDENTITY_BYTES - 1 || !json_is_array(omitted)) {
         return ph_fail(&run->err, PH_EBUG, "the server's description of the store is invalid");
     }
-    int result = ph_key_row_parse(&key_row, &options->key_row, &run->err);
-    result = result == PH_OK ? ph_cli_backup_prepare(run->config, options, &run->err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_key_row_parse(&key_row, &options->key_row, &run->err));
+    PH_TRY(ph_cli_backup_prepare(run->config, options, &run->err));
     json_object_set(run->site, "omitted", omitted); /* with the server's own --set options */
-    json_t *stored = store_site(run, snapshot);
-    json_t *about = json_pack("{s:s}", "engine", ph_layers_engine(run->config));
+    json_auto_t *stored = store_site(run, snapshot);
+    json_auto_t *about = json_pack("{s:s}", "engine", ph_layers_engine(run->config));
     options->is_incremental = ph_cli_has(run->call, PH_CLI_INCREMENTAL);
     options->keep = ph_cli_backup_keep(run->call);
     options->bytes_per_second =
@@ -169,10 +163,7 @@ static int write_generation(struct run *run, const json_t *snapshot)
     options->site = run->site;
     options->stored_site = stored;
     options->about = about;
-    result = ph_backup_make(options, &run->counts, &run->err);
-    json_decref(about);
-    json_decref(stored);
-    return result;
+    return ph_backup_make(options, &run->counts, &run->err);
 }
 
 static int back_up(struct run *run, const json_t *snapshot)
@@ -183,9 +174,8 @@ static int back_up(struct run *run, const json_t *snapshot)
     ph_cli_backup_record(run->channel, run->options.directory, &run->counts,
                          result == PH_OK ? NULL : run->err.text);
     if (is_made && run->counts.missing == 0) {
-        json_t *figures = ph_backup_state_result(&run->counts, run->site);
+        json_auto_t *figures = ph_backup_state_result(&run->counts, run->site);
         ph_cli_backup_print_made(run->call, run->options.directory, figures);
-        json_decref(figures);
     }
     return result;
 }

@@ -5,6 +5,7 @@
 
 #include "app/cli/alias.h"
 #include "app/command/terminal.h"
+#include "base/local.h"
 
 enum { PIPE_WIDTH = 80, WIDTH_MIN = 40, WIDTH_MAX = 120 };
 /* Where the text of a list's entry begins. */
@@ -89,12 +90,11 @@ static void print_option(const struct page *page, const struct ph_op_declaration
         used += fprintf(page->out, ", %s", ph_cli_option_old_names[option]);
     }
     used += info->value == NULL ? 0 : fprintf(page->out, " %s", info->value);
-    struct ph_buf text = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(text, SIZE_MAX / 2);
     const char *alias = command == NULL ? NULL : ph_cli_alias_of(command, option);
     ph_buf_printf(&text, "%s%s%s%s", ph_help_option_text(command, option), alias == NULL ? "" : "; also ",
                   alias == NULL ? "" : alias, ph_cli_requires(command, option) ? "; required" : "");
     print_beside(page, used, OPTION_INDENT, ph_buf_cstr(&text));
-    ph_buf_fini(&text);
 }
 
 /* Prints the options of COMMAND first, and then the common ones. COMMAND may be NULL. */
@@ -137,7 +137,7 @@ static void print_group(const struct page *page, const char *group)
 
 static void print_command(const struct page *page, const struct ph_op_declaration *command)
 {
-    struct ph_buf line = PH_BUF(SIZE_MAX / 2);
+    PH_LOCAL_BUF(line, SIZE_MAX / 2);
     ph_buf_printf(&line, "posthouse [OPTION]... %s %s", command->name, ph_cli_words(command).text);
     print_wrapped(page, 0, ph_buf_cstr(&line), false);
     print_paragraph(page, command->summary);
@@ -154,7 +154,6 @@ static void print_command(const struct page *page, const struct ph_op_declaratio
         fputs("\nExample:\n  ", page->out);
         print_wrapped(page, 2, ph_buf_cstr(&line), true);
     }
-    ph_buf_fini(&line);
 }
 
 /* Returns the group that the words of CALL begin with, or NULL. CALL has no command. */

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists of names that have an option for more columns. */
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "app/cli/cli.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 int ph_cli_detailed_list(const struct ph_cli_call *call)
 {
     struct ph_op_declaration command = *call->command;
-    struct ph_cli_call *inner = ph_alloc(sizeof *inner);
+    PH_LOCAL_HEAP struct ph_cli_call *inner = ph_alloc(sizeof *inner);
     *inner = *call;
     inner->command = &command;
     const bool is_for_people = isatty(STDOUT_FILENO) != 0 && !ph_cli_has(call, PH_CLI_JSON);
@@ -21,7 +21,5 @@ int ph_cli_detailed_list(const struct ph_cli_call *call)
         command.name = command.details.operation;
         command.columns = command.details.columns;
     }
-    const int code = ph_cli_operation(inner);
-    free(inner);
-    return code;
+    return ph_cli_operation(inner);
 }

@@ -40,10 +40,9 @@ static void print_stopped_redirects(FILE *out, const json_t *redirects)
 {
     fputs("Sieve scripts are kept but deactivated, because of:\n", out);
     for (size_t i = 0; i < json_array_size(redirects); i++) {
-        json_t *redirect = json_copy(json_array_get(redirects, i));
+        json_auto_t *redirect = json_copy(json_array_get(redirects, i));
         json_object_del(redirect, "active");
         print_line(out, false, "redirects", redirect);
-        json_decref(redirect);
     }
 }
 

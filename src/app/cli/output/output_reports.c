@@ -4,18 +4,17 @@
 #include "app/cli/output/output.h"
 #include "app/command/terminal.h"
 #include "base/json.h"
+#include "base/local.h"
 
 /* Returns a text, or the texts of an array separated by commas, as a new string. It is "-" if there is no text. */
 static json_t *joined(const json_t *value)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     ph_buf_bytes(&text, ph_bytes_str(json_string_value(value)));
     for (size_t i = 0; i < json_array_size(value); i++) {
         ph_buf_printf(&text, "%s%s", i == 0 ? "" : ",", json_string_value(json_array_get(value, i)));
     }
-    json_t *string = json_string(text.len == 0 ? "-" : ph_buf_cstr(&text));
-    ph_buf_fini(&text);
-    return string;
+    return json_string(text.len == 0 ? "-" : ph_buf_cstr(&text));
 }
 
 /* Prints PREFIX and the member KEY, unless that is null. */
@@ -23,16 +22,15 @@ static void print_member(FILE *out, const char *prefix, const json_t *object, co
 {
     const json_t *value = json_object_get(object, key);
     if (!json_is_null(value)) {
-        json_t *text = joined(value);
+        json_auto_t *text = joined(value);
         fputs(prefix, out);
         ph_terminal_put(out, ph_bytes_str(json_string_value(text)));
-        json_decref(text);
     }
 }
 
 static void print_list(FILE *out, const json_t *object, const char *key, const char *columns)
 {
-    json_t *rows = json_deep_copy(json_object_get(object, key));
+    json_auto_t *rows = json_deep_copy(json_object_get(object, key));
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
         for (void *at = json_object_iter(row); at != NULL; at = json_object_iter_next(row, at)) {
@@ -45,7 +43,6 @@ static void print_list(FILE *out, const json_t *object, const char *key, const c
         fputc('\n', out);
         ph_output_table(out, columns, rows);
     }
-    json_decref(rows);
 }
 
 /* Returns false if there are no reports of this kind. */

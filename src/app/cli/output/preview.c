@@ -6,6 +6,7 @@
 #include "app/command/input.h"
 #include "app/command/terminal.h"
 #include "app/storage/channel.h"
+#include "base/local.h"
 #include "base/plural.h"
 
 enum { ROWS_SHOWN = 20 };
@@ -82,9 +83,8 @@ static int show(const struct ph_cli_call *call, const struct ph_config *config, 
 
 int ph_preview_confirm(const struct ph_cli_call *call, const struct ph_config *config, struct ph_error *err)
 {
-    const int result =
-        call->command->shows_preview && ph_input_will_ask(call) ? show(call, config, err) : PH_OK;
-    return result == PH_OK ? ph_input_confirm(call, config, err) : result;
+    PH_TRY(call->command->shows_preview && ph_input_will_ask(call) ? show(call, config, err) : PH_OK);
+    return ph_input_confirm(call, config, err);
 }
 
 static int ignore_item(void *ctx, json_t *item, struct ph_error *err)
@@ -99,7 +99,7 @@ void ph_preview_warn_of_retention(struct ph_channel *channel, const char *name)
 {
     const struct ph_admin_sink sink = {.item = ignore_item};
     struct ph_error ignored = {0};
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const int result =
         ph_channel_ask(channel, "retention preview", json_pack("{s:o}", "name", ph_cli_text(name)), NULL,
                        &sink, &answer, &ignored);
@@ -110,5 +110,4 @@ void ph_preview_warn_of_retention(struct ph_channel *channel, const char *name)
                            "a grace period; see `posthouse retention preview`\n",
                            name, PH_PLURAL(count, "recently stored message"));
     }
-    json_decref(answer);
 }

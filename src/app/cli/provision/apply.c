@@ -15,6 +15,7 @@
 #include "app/command/check_config.h"
 #include "app/command/input.h"
 #include "app/command/terminal.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/plural.h"
 
@@ -102,7 +103,7 @@ static bool adds_user(const json_t *step)
 /* Gives STEP its "command": the words of the command that does the same. */
 static void describe(json_t *step, const struct ph_op_declaration *operation)
 {
-    struct ph_buf text = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(text, SIZE_MAX);
     ph_buf_str(&text, operation->name);
     for (size_t i = 0; i < operation->argument_count; i++) {
         const struct ph_op_argument *row = &operation->arguments[i];
@@ -119,7 +120,6 @@ static void describe(json_t *step, const struct ph_op_declaration *operation)
         }
     }
     json_object_set_new(step, "command", ph_cli_text(ph_buf_cstr(&text)));
-    ph_buf_fini(&text);
 }
 
 static void add_change(struct apply *apply, const json_t *step)
@@ -192,22 +192,18 @@ static void hide_passwords(json_t *node)
 static int make_plan(struct apply *apply)
 {
     const struct ph_admin_sink sink = {.ctx = apply, .item = take_plan_item};
-    json_t *tree = json_deep_copy(apply->root);
-    json_t *answer = NULL;
+    json_auto_t *tree = json_deep_copy(apply->root);
+    json_auto_t *answer = NULL;
     hide_passwords(tree);
     json_array_clear(apply->steps);
     apply->done = 0;
-    const int result = ask(
+    PH_TRY(ask(
         apply, "apply plan",
         json_pack("{s:b, s:b}", "prune", ph_cli_has(apply->call, PH_CLI_PRUNE), "dry-run", apply->is_dry_run),
-        tree, &sink, &answer);
-    if (result == PH_OK) {
-        json_array_clear(apply->unlisted_users);
-        json_array_extend(apply->unlisted_users, json_object_get(answer, "unlisted_users"));
-    }
-    json_decref(answer);
-    json_decref(tree);
-    return result;
+        tree, &sink, &answer));
+    json_array_clear(apply->unlisted_users);
+    json_array_extend(apply->unlisted_users, json_object_get(answer, "unlisted_users"));
+    return PH_OK;
 }
 
 /* ---- New users ---- */
@@ -272,8 +268,8 @@ static int add_users(struct apply *apply, bool is_check, size_t *at)
 {
     struct batch batch = {apply, is_check, *at};
     const struct ph_admin_sink sink = {.ctx = &batch, .item = take_outcome};
-    json_t *entries = json_array();
-    json_t *answer = NULL;
+    json_auto_t *entries = json_array();
+    json_auto_t *answer = NULL;
     for (size_t bytes = 0; adds_user(json_array_get(apply->steps, *at)) &&
                            json_array_size(entries) < BATCH_USERS && bytes < BATCH_BYTES;
          (*at)++) {
@@ -281,29 +277,26 @@ static int add_users(struct apply *apply, bool is_check, size_t *at)
         bytes += json_dumpb(entry, NULL, 0, JSON_COMPACT);
         json_array_append_new(entries, entry);
     }
-    int result =
-        ask(apply, ADD_USER, json_pack("{s:o, s:b}", "source", ph_cli_text(apply->file), "dry-run", is_check),
-            entries, &sink, &answer);
-    if (result == PH_OK && batch.failure.code != PH_OK) {
+    PH_TRY(ask(apply, ADD_USER,
+               json_pack("{s:o, s:b}", "source", ph_cli_text(apply->file), "dry-run", is_check), entries,
+               &sink, &answer));
+    if (batch.failure.code != PH_OK) {
         apply->err = batch.failure;
-        result = batch.failure.code;
+        PH_TRY(batch.failure.code);
     }
-    json_decref(answer);
-    json_decref(entries);
-    return result;
+    return PH_OK;
 }
 
 static int check_users(struct apply *apply)
 {
-    int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < json_array_size(apply->steps);) {
+    for (size_t at = 0; at < json_array_size(apply->steps);) {
         if (adds_user(json_array_get(apply->steps, at))) {
-            result = add_users(apply, true, &at);
+            PH_TRY(add_users(apply, true, &at));
         } else {
             at++;
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Steps ---- */
@@ -311,7 +304,7 @@ static int check_users(struct apply *apply)
 static int ask_step(struct apply *apply, const json_t *step, bool is_preview)
 {
     json_t *arguments = json_copy(json_object_get(step, "arguments"));
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     if (is_preview) {
         json_object_set_new(arguments, "dry-run", json_true());
     }
@@ -319,7 +312,6 @@ static int ask_step(struct apply *apply, const json_t *step, bool is_preview)
                                       &answer, &apply->err);
     add_note(apply->warnings, ph_json_number(step, "line"), ph_json_text(answer, "warning"));
     add_note(apply->warnings, ph_json_number(step, "line"), ph_json_text(answer, "notice"));
-    json_decref(answer);
     return result;
 }
 
@@ -380,17 +372,16 @@ static int refuse_errors(struct apply *apply)
 
 static int run_until_done(struct apply *apply)
 {
-    int result = PH_OK;
-    for (unsigned pass = 0; result == PH_OK && json_array_size(apply->steps) > apply->done; pass++) {
+    for (unsigned pass = 0; json_array_size(apply->steps) > apply->done; pass++) {
         if (pass == PASSES_MAX) {
             return ph_fail(&apply->err, PH_ECONFLICT, "the site still differs from the file, first in: %s",
                            ph_json_text(json_array_get(apply->steps, 0), "command"));
         }
-        result = run_steps(apply);
-        result = result == PH_OK && !apply->is_dry_run ? make_plan(apply) : result;
-        result = result == PH_OK ? refuse_errors(apply) : result;
+        PH_TRY(run_steps(apply));
+        PH_TRY(!apply->is_dry_run ? make_plan(apply) : PH_OK);
+        PH_TRY(refuse_errors(apply));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- The command ---- */
@@ -409,16 +400,15 @@ static int read_file(struct apply *apply)
 
 static int prepare(struct apply *apply)
 {
-    int result = ph_cli_has(apply->call, PH_CLI_PRUNE)
-                     ? ph_input_require_yes(apply->call, apply->config, "apply --prune", &apply->err)
-                     : PH_OK;
-    result = result == PH_OK ? read_file(apply) : result;
-    result = result == PH_OK ? ph_channel_open_for(apply->call, apply->config, &apply->channel, &apply->err)
-                             : result;
-    result = result == PH_OK ? make_plan(apply) : result;
-    result = result == PH_OK ? check_users(apply) : result;
-    result = result == PH_OK ? refuse_errors(apply) : result;
-    return result == PH_OK ? confirm(apply) : result;
+    if (ph_cli_has(apply->call, PH_CLI_PRUNE)) {
+        PH_TRY(ph_input_require_yes(apply->call, apply->config, "apply --prune", &apply->err));
+    }
+    PH_TRY(read_file(apply));
+    PH_TRY(ph_channel_open_for(apply->call, apply->config, &apply->channel, &apply->err));
+    PH_TRY(make_plan(apply));
+    PH_TRY(check_users(apply));
+    PH_TRY(refuse_errors(apply));
+    return confirm(apply);
 }
 
 static void print_result(const struct apply *apply, size_t remaining, int result)
@@ -428,13 +418,12 @@ static void print_result(const struct apply *apply, size_t remaining, int result
     flush_notes(apply, apply->warnings, "warning");
     flush_notes(apply, apply->errors, "error");
     if (apply->is_json) {
-        json_t *all = json_pack("{s:b, s:b, s:O, s:I, s:O, s:O, s:O}", "changed", count > 0, "dry_run",
-                                apply->is_dry_run, "changes", apply->changes, "remaining",
-                                (json_int_t)remaining, "unlisted_users", apply->unlisted_users, "warnings",
-                                apply->warnings, "errors", apply->errors);
+        json_auto_t *all = json_pack("{s:b, s:b, s:O, s:I, s:O, s:O, s:O}", "changed", count > 0, "dry_run",
+                                     apply->is_dry_run, "changes", apply->changes, "remaining",
+                                     (json_int_t)remaining, "unlisted_users", apply->unlisted_users,
+                                     "warnings", apply->warnings, "errors", apply->errors);
         json_dumpf(all, stdout, JSON_INDENT(2));
         putchar('\n');
-        json_decref(all);
     } else if (result == PH_OK) {
         for (size_t i = 0; i < json_array_size(apply->unlisted_users); i++) {
             ph_terminal_printf(stdout, "not in the file, and therefore suspended: %s\n",

@@ -2,10 +2,9 @@
 /* The reader takes libyaml's events, because its loader has no budgets. */
 #include "app/cli/provision/yaml_tree.h"
 
-#include <stdlib.h>
-
 #include "app/config/document.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "migrate/format/account_text.h"
 
@@ -115,14 +114,14 @@ static int read_items(struct reader *reader, unsigned depth, json_t *node)
 {
     json_t *items = json_array();
     json_object_set_new(node, "items", items);
-    int result = next(reader);
-    while (result == PH_OK && reader->event.type != YAML_SEQUENCE_END_EVENT) {
+    PH_TRY(next(reader));
+    while (reader->event.type != YAML_SEQUENCE_END_EVENT) {
         json_t *item = json_object();
         json_array_append_new(items, item);
-        result = read_node(reader, depth + 1, item);
-        result = result == PH_OK ? next(reader) : result;
+        PH_TRY(read_node(reader, depth + 1, item));
+        PH_TRY(next(reader));
     }
-    return result;
+    return PH_OK;
 }
 
 /* Adds those entries of the mapping or mappings in FROM whose keys are not in SEEN. */
@@ -149,34 +148,32 @@ static int merge(struct reader *reader, const json_t *from, json_t *seen, json_t
 /* The entry has the line of its key. */
 static int read_entry(struct reader *reader, unsigned depth, json_t *seen, json_t *entry)
 {
-    json_t *key = json_object();
-    int result = read_node(reader, depth + 1, key);
+    json_auto_t *key = json_object();
+    PH_TRY(read_node(reader, depth + 1, key));
     const char *name = ph_json_text(key, "text");
     const json_t *earlier = name == NULL ? NULL : json_object_get(seen, name);
-    if (result == PH_OK && name == NULL) {
-        result = ph_fail(reader->err, PH_EINVALID, "expected a text as the key");
-    } else if (result == PH_OK && earlier != NULL) {
-        result = ph_fail(reader->err, PH_EINVALID, "%.160s is already on line %lld", name,
-                         (long long)json_integer_value(earlier));
+    if (name == NULL) {
+        return ph_fail(reader->err, PH_EINVALID, "expected a text as the key");
+    } else if (earlier != NULL) {
+        return ph_fail(reader->err, PH_EINVALID, "%.160s is already on line %lld", name,
+                       (long long)json_integer_value(earlier));
     }
-    result = result == PH_OK ? next(reader) : result;
-    result = result == PH_OK ? read_node(reader, depth + 1, entry) : result;
-    if (result == PH_OK) {
-        json_object_set(seen, name, json_object_get(key, "line"));
-        json_object_set(entry, "line", json_object_get(key, "line"));
-        json_object_set(entry, "key", json_object_get(key, "text"));
-    }
-    json_decref(key);
-    return result;
+    PH_TRY(next(reader));
+    PH_TRY(read_node(reader, depth + 1, entry));
+    json_object_set(seen, name, json_object_get(key, "line"));
+    json_object_set(entry, "line", json_object_get(key, "line"));
+    json_object_set(entry, "key", json_object_get(key, "text"));
+    return PH_OK;
 }
 
 static int read_entries(struct reader *reader, unsigned depth, json_t *node)
 {
     json_t *entries = json_array();
-    json_t *seen = json_object();
-    json_t *merged = NULL;
+    json_auto_t *seen = json_object();
+    json_auto_t *merged = NULL;
     json_object_set_new(node, "entries", entries);
-    int result = next(reader);
+    PH_TRY(next(reader));
+    int result = PH_OK;
     while (result == PH_OK && reader->event.type != YAML_MAPPING_END_EVENT) {
         json_t *entry = json_object();
         result = read_entry(reader, depth, seen, entry);
@@ -187,10 +184,7 @@ static int read_entries(struct reader *reader, unsigned depth, json_t *node)
         }
         result = result == PH_OK ? next(reader) : result;
     }
-    result = result == PH_OK && merged != NULL ? merge(reader, merged, seen, entries) : result;
-    json_decref(merged);
-    json_decref(seen);
-    return result;
+    return result == PH_OK && merged != NULL ? merge(reader, merged, seen, entries) : result;
 }
 
 /* A tag such as Ansible's !vault means that the text is not the value. */
@@ -219,10 +213,10 @@ static int read_value(struct reader *reader, unsigned depth, json_t *node, char 
             type == YAML_MAPPING_START_EVENT ? event->data.mapping_start.tag : event->data.sequence_start.tag;
     }
     *out_anchor = anchor == NULL ? NULL : ph_bytes_dup(ph_bytes_str((const char *)anchor));
-    int result = check_tag(reader, tag);
-    result = result == PH_OK ? spend(reader, 1, 0, depth) : result;
-    if (result != PH_OK || type == YAML_SCALAR_EVENT) {
-        return result == PH_OK ? read_scalar(reader, node) : result;
+    PH_TRY(check_tag(reader, tag));
+    PH_TRY(spend(reader, 1, 0, depth));
+    if (type == YAML_SCALAR_EVENT) {
+        return read_scalar(reader, node);
     }
     return type == YAML_MAPPING_START_EVENT ? read_entries(reader, depth, node)
                                             : read_items(reader, depth, node);
@@ -238,7 +232,7 @@ static int read_node(struct reader *reader, unsigned depth, json_t *node)
     const json_int_t nodes = reader->nodes;
     const json_int_t bytes = reader->bytes;
     const json_int_t deepest = reader->deepest;
-    char *anchor = NULL;
+    PH_LOCAL_HEAP char *anchor = NULL;
     reader->deepest = depth;
     const int result = read_value(reader, depth, node, &anchor);
     if (result == PH_OK && anchor != NULL) {
@@ -248,7 +242,6 @@ static int read_node(struct reader *reader, unsigned depth, json_t *node)
                                       reader->deepest - depth));
     }
     reader->deepest = deepest > reader->deepest ? deepest : reader->deepest;
-    free(anchor);
     return result;
 }
 
@@ -262,7 +255,7 @@ static int read_stream(struct reader *reader, json_t **root)
         if (result != PH_OK || !has_document) {
             continue;
         }
-        json_t *node = json_object();
+        json_auto_t *node = json_object();
         result = read_node(reader, 0, node);
         if (result == PH_OK && json_object_size(node) > 1 && *root != NULL) {
             reader->line = (unsigned)ph_json_number(node, "line");
@@ -270,7 +263,6 @@ static int read_stream(struct reader *reader, json_t **root)
         } else if (json_object_size(node) > 1 && *root == NULL) {
             *root = json_incref(node);
         }
-        json_decref(node);
     }
     if (result == PH_OK && *root == NULL) {
         reader->line = 0;

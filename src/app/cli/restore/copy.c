@@ -21,6 +21,7 @@
 #include "app/cli/transfer/remote.h"
 #include "app/command/terminal.h"
 #include "app/storage/layers.h"
+#include "base/local.h"
 
 /* ---- Releasing a copy ---- */
 
@@ -76,10 +77,7 @@ struct filling {
 static int unpack(struct filling *f, int data_dir)
 {
     struct stat owner;
-    const int result = ph_side_store_remove(f->unpacked, f->err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(ph_side_store_remove(f->unpacked, f->err));
     if (fstat(data_dir, &owner) != 0 || mkdir(f->unpacked, 0700) != 0 ||
         (geteuid() == 0 && lchown(f->unpacked, owner.st_uid, owner.st_gid) != 0)) {
         return ph_fail_errno(f->err, ph_error_class_of_errno(errno), errno, "%.180s", f->unpacked);
@@ -134,14 +132,13 @@ static int copy_store(struct filling *f)
 static void move_history(struct filling *f)
 {
     const char *from = ph_arena_printf(&f->pass.arena, "%s/history", f->unpacked);
-    char *to = ph_layers_path(f->config, "history");
+    PH_LOCAL_HEAP char *to = ph_layers_path(f->config, "history");
     struct ph_error cause = {0};
     if (rename(from, to) != 0 && errno != ENOENT) {
         (void)ph_fail_errno(&cause, PH_EUNAVAILABLE, errno, "%.180s", to);
         ph_terminal_printf(stderr, "posthouse: warning: the message history was not restored: %s\n",
                            cause.text);
     }
-    free(to);
 }
 
 static int fill(struct filling *f, int data_dir)

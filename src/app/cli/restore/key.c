@@ -5,17 +5,17 @@
 #include <sys/stat.h>
 
 #include "app/setup/key_file.h"
+#include "base/local.h"
 #include "task/backup/backup.h"
 
 struct ph_config *ph_restore_present_config(const struct ph_cli_call *call)
 {
     const struct ph_config_source source = {ph_cli_config_path(call), call->overrides, call->override_count};
-    struct ph_buf problems = PH_BUF(PH_CONFIG_PROBLEMS_MAX);
+    PH_LOCAL_BUF(problems, PH_CONFIG_PROBLEMS_MAX);
     struct ph_config *config = NULL;
     if (ph_config_load(&source, &config, &problems, &(struct ph_error){0}) == PH_OK) {
         ph_config_read_keys(config, NULL);
     }
-    ph_buf_fini(&problems);
     return config;
 }
 
@@ -24,12 +24,11 @@ static struct ph_master_key *read_key(const struct ph_cli_call *call)
     if (ph_cli_has(call, PH_CLI_ENCRYPTION_KEY)) {
         return ph_master_key_read(call->values[PH_CLI_ENCRYPTION_KEY]);
     }
-    struct ph_config *config = ph_restore_present_config(call);
+    PH_LOCAL(ph_config_free) struct ph_config *config = ph_restore_present_config(call);
     struct ph_master_key *key = NULL;
     if (config != NULL && config->root->store.encryption_key_file[0] != '\0') {
         key = ph_master_key_read(config->root->store.encryption_key_file);
     }
-    ph_config_free(&config);
     return key;
 }
 
@@ -37,9 +36,9 @@ int ph_restore_key_init(struct ph_restore_key *key, const struct ph_cli_call *ca
                         struct ph_error *err)
 {
     *key = (struct ph_restore_key){0};
-    const int result = ph_backup_read_key_row(call->words[0], generation, &key->row, err);
-    if (result != PH_OK || key->row.count == 0) {
-        return result;
+    PH_TRY(ph_backup_read_key_row(call->words[0], generation, &key->row, err));
+    if (key->row.count == 0) {
+        return PH_OK;
     }
     key->master = read_key(call);
     return ph_key_row_open(&key->row, key->master, "the backup", PH_APP_KEY_OPTION, &key->cipher, err);

@@ -18,6 +18,7 @@
 #include "app/command/terminal.h"
 #include "base/array.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/plural.h"
 #include "db/restored.h"
@@ -65,14 +66,13 @@ int ph_restore_open_generation(const struct ph_cli_call *call, const struct ph_c
     struct ph_config idle = *config;
     idle.root = &root;
     root.store.compact_interval_seconds = INT32_MAX / 1000; /* compaction would copy borrowed segments */
-    int result = ph_backup_unpack(call->words[0], generation, directory, true, err);
-    if (result != PH_OK ||
-        ph_side_store_open(store, &idle, directory, '\0', &(struct ph_error){0}) == PH_OK) {
-        return result;
+    PH_TRY(ph_backup_unpack(call->words[0], generation, directory, true, err));
+    if (ph_side_store_open(store, &idle, directory, '\0', &(struct ph_error){0}) == PH_OK) {
+        return PH_OK;
     }
-    result = ph_side_store_remove(directory, err);
-    result = result == PH_OK ? ph_backup_unpack(call->words[0], generation, directory, false, err) : result;
-    return result == PH_OK ? ph_side_store_open(store, &idle, directory, '\0', err) : result;
+    PH_TRY(ph_side_store_remove(directory, err));
+    PH_TRY(ph_backup_unpack(call->words[0], generation, directory, false, err));
+    return ph_side_store_open(store, &idle, directory, '\0', err);
 }
 
 static const char *path_in(struct ending *e, const char *directory, const char *name)
@@ -201,23 +201,16 @@ static struct ph_channel *backup_of(const struct ending *e)
 static int compare(struct ending *e)
 {
     const struct ph_restore_end *end = e->end;
-    int result = PH_OK;
     if (e->is_dry || end->is_resumed) {
-        result = ph_side_store_make_temporary(&e->temporary, e->err);
-        result = result == PH_OK
-                     ? ph_restore_open_generation(end->call, &e->config, end->generation,
-                                                  path_in(e, e->temporary, "store"), &e->backup, e->err)
-                     : result;
+        PH_TRY(ph_side_store_make_temporary(&e->temporary, e->err));
+        PH_TRY(ph_restore_open_generation(end->call, &e->config, end->generation,
+                                          path_in(e, e->temporary, "store"), &e->backup, e->err));
     }
-    if (result == PH_OK) {
-        result = ph_revocations_new(ph_channel_admin(backup_of(e)), ph_backup_time_us(end->generation),
-                                    &e->revocations, e->err);
-    }
-    result = result == PH_OK ? read_sources(e) : result;
-    if (result == PH_OK) {
-        ph_revocations_list(e->revocations, e->found);
-    }
-    return result;
+    PH_TRY(ph_revocations_new(ph_channel_admin(backup_of(e)), ph_backup_time_us(end->generation),
+                              &e->revocations, e->err));
+    PH_TRY(read_sources(e));
+    ph_revocations_list(e->revocations, e->found);
+    return PH_OK;
 }
 
 /* ---- Changing the restored store ---- */
@@ -405,11 +398,11 @@ static void report(struct ending *e)
     const bool is_complete = !e->has_unreadable && ph_revocations_are_complete(e->revocations);
     json_t *access = json_array();
     json_t *holds = json_array();
-    json_t *seen = json_object();
+    json_auto_t *seen = json_object();
     size_t undone = 0;
     for (void *at = json_object_iter(e->found); at != NULL; at = json_object_iter_next(e->found, at)) {
         json_t *entry = json_object_iter_value(at);
-        char *line = json_dumps(entry, JSON_COMPACT);
+        PH_LOCAL_HEAP char *line = json_dumps(entry, JSON_COMPACT);
         const bool is_undone =
             !json_is_true(json_object_get(entry, "kept")) && !(e->is_dry && e->keeps_revocations);
         const bool is_dropped_hold = is_undone && json_object_get(entry, "reason") != NULL;
@@ -426,7 +419,6 @@ static void report(struct ending *e)
                 print_entry(e, entry, is_dropped_hold);
             }
         }
-        free(line);
     }
     print_warnings(e, undone, json_array_size(holds));
     if (!is_complete) {
@@ -435,7 +427,6 @@ static void report(struct ending *e)
     json_object_update_new(e->end->report,
                            json_pack("{s:o, s:b, s:o}", "access", access, "access_is_complete", is_complete,
                                      "dropped_holds", holds));
-    json_decref(seen);
 }
 
 /* ---- The whole ---- */

@@ -23,6 +23,7 @@
 #include "app/server/sandbox.h"
 #include "app/setup/init.h"
 #include "app/storage/site_files.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/restored.h"
 
@@ -160,11 +161,9 @@ static int restore_key(struct restore *r)
     if (!r->is_in_place || !ph_restore_key_is_wanted(&r->key, r->config)) {
         return PH_OK;
     }
-    const int result = r->is_dry_run ? PH_OK : ph_restore_key_install(&r->key, r->config, &r->err);
-    if (result == PH_OK) {
-        report_file(r, r->config->root->store.encryption_key_file, PH_SITE_FILE_WRITTEN);
-    }
-    return result;
+    PH_TRY(r->is_dry_run ? PH_OK : ph_restore_key_install(&r->key, r->config, &r->err));
+    report_file(r, r->config->root->store.encryption_key_file, PH_SITE_FILE_WRITTEN);
+    return PH_OK;
 }
 
 static int restore_site(struct restore *r, bool is_check)
@@ -184,22 +183,19 @@ static int restore_site(struct restore *r, bool is_check)
         errno != EEXIST) {
         return ph_fail_errno(&r->err, ph_error_class_of_errno(errno), errno, "%.180s", r->root);
     }
-    const int result = ph_site_files_restore(r->site, &options, &r->err);
-    return result == PH_OK && !is_check ? restore_key(r) : result;
+    PH_TRY(ph_site_files_restore(r->site, &options, &r->err));
+    return !is_check ? restore_key(r) : PH_OK;
 }
 
 /* ---- The data directory ---- */
 
 static bool holds_backup(const struct restore *r)
 {
-    char *outer = realpath(r->target, NULL);
-    char *inner = realpath(r->directory, NULL);
+    PH_LOCAL_HEAP char *outer = realpath(r->target, NULL);
+    PH_LOCAL_HEAP char *inner = realpath(r->directory, NULL);
     const size_t len = outer == NULL ? 0 : strlen(outer);
-    const bool holds = outer != NULL && inner != NULL && strncmp(inner, outer, len) == 0 &&
-                       (inner[len] == '/' || inner[len] == '\0');
-    free(outer);
-    free(inner);
-    return holds;
+    return outer != NULL && inner != NULL && strncmp(inner, outer, len) == 0 &&
+           (inner[len] == '/' || inner[len] == '\0');
 }
 
 static int check_target(struct restore *r)
@@ -244,34 +240,30 @@ static int make_target(struct restore *r)
 static int set_aside(struct restore *r)
 {
     char name[PH_BACKUP_ASIDE_NAME_BYTES];
-    const int result = ph_backup_set_aside(r->target, r->is_dry_run, name, &r->err);
-    if (result == PH_OK) {
-        (void)snprintf(r->previous, sizeof r->previous, "%s%s%s", r->target, r->is_dry_run ? "" : "/",
-                       r->is_dry_run ? "" : name);
-        json_object_set_new(r->report, "previous_store", json_sprintf("%s/%s", r->target, name));
-    }
-    if (result == PH_OK && !is_json(r)) {
+    PH_TRY(ph_backup_set_aside(r->target, r->is_dry_run, name, &r->err));
+    (void)snprintf(r->previous, sizeof r->previous, "%s%s%s", r->target, r->is_dry_run ? "" : "/",
+                   r->is_dry_run ? "" : name);
+    json_object_set_new(r->report, "previous_store", json_sprintf("%s/%s", r->target, name));
+    if (!is_json(r)) {
         printf("%-13s the previous store to %s/%s\n", r->is_dry_run ? "to move" : "moved", r->target, name);
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- The whole ---- */
 
 static int unpack(struct restore *r)
 {
-    int result = check_target(r);
-    result =
-        result == PH_OK ? ph_backup_check(r->directory, r->generation, r->is_store_only, &r->err) : result;
-    result = result == PH_OK ? make_target(r) : result;
-    result = result == PH_OK && r->has_old_store ? set_aside(r) : result;
-    result = result == PH_OK && !r->is_dry_run ? ph_backup_mark_unfinished(r->target, r->generation, &r->err)
-                                               : result;
-    if (result == PH_OK && !r->is_dry_run) {
-        result = (r->is_store_only ? ph_backup_restore_store : ph_backup_restore)(
+    PH_TRY(check_target(r));
+    PH_TRY(ph_backup_check(r->directory, r->generation, r->is_store_only, &r->err));
+    PH_TRY(make_target(r));
+    PH_TRY(r->has_old_store ? set_aside(r) : PH_OK);
+    PH_TRY(!r->is_dry_run ? ph_backup_mark_unfinished(r->target, r->generation, &r->err) : PH_OK);
+    if (!r->is_dry_run) {
+        return (r->is_store_only ? ph_backup_restore_store : ph_backup_restore)(
             r->directory, r->generation, r->target, &r->counts, &r->err);
     }
-    return result;
+    return PH_OK;
 }
 
 static int end_restore(struct restore *r, bool is_resumed)
@@ -318,20 +310,18 @@ static int restore_cassandra(struct restore *r)
             &r->err, PH_EINVALID,
             "--keep-revocations and --keep-newer-mail need SQLite: a restore into a keyspace replaces no store");
     }
-    int result = ph_backup_check(r->directory, r->generation, r->is_store_only, &r->err);
-    if (result == PH_OK && access(r->target, F_OK) != 0) {
-        result = ph_privileges_find(r->config, &r->owner, &r->err);
+    PH_TRY(ph_backup_check(r->directory, r->generation, r->is_store_only, &r->err));
+    if (access(r->target, F_OK) != 0) {
+        PH_TRY(ph_privileges_find(r->config, &r->owner, &r->err));
     }
-    result = result == PH_OK ? make_target(r) : result;
-    if (result == PH_OK && !r->is_dry_run) {
+    PH_TRY(make_target(r));
+    if (!r->is_dry_run) {
         struct ph_config config = *r->config;
         config.side_key = r->key.master;
-        result = ph_cli_restore_keyspace(r->call, &config, &r->counts, &r->err);
+        PH_TRY(ph_cli_restore_keyspace(r->call, &config, &r->counts, &r->err));
     }
-    if (result == PH_OK) {
-        ph_restore_warn_of_unknown_access(r->report);
-    }
-    return result == PH_OK ? restore_site(r, false) : result;
+    ph_restore_warn_of_unknown_access(r->report);
+    return restore_site(r, false);
 }
 
 /* Only the operator knows whether the cluster that the backup names is the one to restore into. Returns an exit code. */

@@ -15,6 +15,7 @@
 #include "app/command/check_config.h"
 #include "app/command/input.h"
 #include "app/command/terminal.h"
+#include "base/local.h"
 #include "base/rfc3339.h"
 
 static const enum ph_cli_option criteria_options[] = {
@@ -69,18 +70,16 @@ static int check_usage(const struct ph_cli_call *call, struct ph_error *err)
 static int add_scopes(struct command *command, enum ph_cli_option option, const char *key,
                       struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     const char *const *names = NULL;
     size_t count = 0;
-    ph_arena_init(&arena, 0);
-    int result = ph_cli_names(command->run.call, option, &arena, &names, &count, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
+    PH_TRY(ph_cli_names(command->run.call, option, &arena, &names, &count, err));
+    for (size_t i = 0; i < count; i++) {
         if (json_array_append_new(command->scopes, json_pack("{s:s}", key, names[i])) != 0) {
-            result = ph_fail(err, PH_EINVALID, "%s: expected UTF-8, found invalid bytes", key);
+            return ph_fail(err, PH_EINVALID, "%s: expected UTF-8, found invalid bytes", key);
         }
     }
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 static int read_query(struct command *command, const struct ph_config *config, struct ph_error *err)
@@ -180,9 +179,9 @@ static int list_accounts(struct command *command, struct ph_error *err)
     int result = PH_OK;
     apply_header(command);
     for (size_t i = 0; result == PH_OK && i < json_array_size(command->scopes); i++) {
-        json_t *arguments = json_copy(command->run.criteria);
-        json_t *items = json_array();
-        json_t *times = NULL;
+        json_auto_t *arguments = json_copy(command->run.criteria);
+        json_auto_t *items = json_array();
+        json_auto_t *times = NULL;
         json_object_update(arguments, json_array_get(command->scopes, i));
         if (will_delete(command->run.call)) {
             json_object_set_new(arguments, "delete", json_true());
@@ -198,9 +197,6 @@ static int list_accounts(struct command *command, struct ph_error *err)
         take_warning(&command->run, times);
         json_object_update(command->header, times);
         apply_header(command);
-        json_decref(times);
-        json_decref(items);
-        json_decref(arguments);
     }
     command->run.accounts = json_object_size(command->accounts);
     return result;
@@ -220,8 +216,8 @@ static int report(struct ph_search_run *run, const json_t *items, struct ph_erro
 
 static int export_and_report(struct ph_search_run *run, json_t *items, struct ph_error *err)
 {
-    const int result = run->export == NULL ? PH_OK : ph_search_export_add(run, items, err);
-    return result == PH_OK ? report(run, items, err) : result;
+    PH_TRY(run->export == NULL ? PH_OK : ph_search_export_add(run, items, err));
+    return report(run, items, err);
 }
 
 static void advance(struct command *command, const json_t *record)
@@ -250,9 +246,9 @@ static json_t *record_of(const char *user, json_t *result, const json_t *items)
 static int search_step(struct command *command, const char *user, struct ph_error *err)
 {
     struct ph_search_run *run = &command->run;
-    json_t *arguments = json_copy(run->criteria);
-    json_t *items = json_array();
-    json_t *answer = NULL;
+    json_auto_t *arguments = json_copy(run->criteria);
+    json_auto_t *items = json_array();
+    json_auto_t *answer = NULL;
     json_object_set_new(arguments, "user", json_string(user));
     json_object_set(arguments, "after", json_object_get(command->positions, user));
     int result = ph_search_ask(run, "search account", arguments, items, &answer, err);
@@ -263,30 +259,23 @@ static int search_step(struct command *command, const char *user, struct ph_erro
         *err = (struct ph_error){0};
         result = PH_OK;
     }
-    json_t *record = record_of(user, answer, items);
-    if (result == PH_OK) {
-        save(run, record); /* before the export, so that a resumed search knows every file */
-        advance(command, record);
-        result = export_and_report(run, items, err);
-    }
-    json_decref(record);
-    json_decref(answer);
-    json_decref(items);
-    json_decref(arguments);
-    return result;
+    json_auto_t *record = record_of(user, answer, items);
+    PH_TRY(result);
+    save(run, record); /* before the export, so that a resumed search knows every file */
+    advance(command, record);
+    return export_and_report(run, items, err);
 }
 
 static int search_accounts(struct command *command, struct ph_error *err)
 {
-    int result = PH_OK;
-    for (void *at = json_object_iter(command->accounts); result == PH_OK && at != NULL;
+    for (void *at = json_object_iter(command->accounts); at != NULL;
          at = json_object_iter_next(command->accounts, at)) {
         const char *user = json_object_iter_key(at);
-        while (result == PH_OK && !json_is_true(json_object_get(command->positions, user))) {
-            result = search_step(command, user, err);
+        while (!json_is_true(json_object_get(command->positions, user))) {
+            PH_TRY(search_step(command, user, err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- Resuming ---- */
@@ -297,7 +286,7 @@ static int report_missing(struct ph_search_run *run, const json_t *batch, const 
                           struct ph_error *err)
 {
     const json_t *ids = json_object_get(batch, "id");
-    json_t *missing = json_array();
+    json_auto_t *missing = json_array();
     int result = PH_OK;
     for (size_t i = 0, at = 0; result == PH_OK && i < json_array_size(ids); i++) {
         if (json_equal(json_array_get(ids, i), json_object_get(json_array_get(items, at), "id"))) {
@@ -310,9 +299,7 @@ static int report_missing(struct ph_search_run *run, const json_t *batch, const 
         result = run->export == NULL ? PH_OK : ph_search_export_keep(run->export, item, err);
         json_array_append_new(missing, item);
     }
-    result = result == PH_OK ? ph_search_print_items(run, missing, err) : result;
-    json_decref(missing);
-    return result;
+    return result == PH_OK ? ph_search_print_items(run, missing, err) : result;
 }
 
 static int replay_step(struct command *command, const json_t *record, struct ph_error *err)
@@ -320,15 +307,14 @@ static int replay_step(struct command *command, const json_t *record, struct ph_
     struct ph_search_run *run = &command->run;
     const json_t *found = json_object_get(record, "found");
     advance(command, record);
-    int result = export_and_report(run, json_object_get(record, "unreadable"), err);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(found); i++) {
-        json_t *items = json_array();
-        result = ph_search_ask(run, "search show", json_array_get(found, i), items, NULL, err);
-        result = result == PH_OK ? report_missing(run, json_array_get(found, i), items, err) : result;
-        result = result == PH_OK ? export_and_report(run, items, err) : result;
-        json_decref(items);
+    PH_TRY(export_and_report(run, json_object_get(record, "unreadable"), err));
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        json_auto_t *items = json_array();
+        PH_TRY(ph_search_ask(run, "search show", json_array_get(found, i), items, NULL, err));
+        PH_TRY(report_missing(run, json_array_get(found, i), items, err));
+        PH_TRY(export_and_report(run, items, err));
     }
-    return result;
+    return PH_OK;
 }
 
 static int replay(struct command *command, struct ph_error *err)
@@ -356,15 +342,13 @@ static int finish_export(const struct command *command, struct ph_error *err)
     const struct ph_search_run *run = &command->run;
     json_t *criteria = json_copy(run->criteria);
     json_object_del(criteria, "search");
-    json_t *description = json_pack(
+    json_auto_t *description = json_pack(
         "{s:s, s:s, s:o, s:O, s:I, s:I, s:I, s:I}", "search", ph_search_text(command->header, "search"),
         "started", ph_search_text(command->header, "started"), "criteria", criteria, "scope", command->scopes,
         "accounts", (json_int_t)run->accounts, "searched", (json_int_t)run->searched, "found",
         (json_int_t)run->matches, "unreadable", (json_int_t)json_array_size(run->unreadable));
     json_object_set(description, "not_searched", json_object_get(run->summary, "not_searched"));
-    const int result = ph_search_export_finish(run->export, description, err);
-    json_decref(description);
-    return result;
+    return ph_search_export_finish(run->export, description, err);
 }
 
 static int search(struct command *command, struct ph_error *err)
@@ -376,20 +360,18 @@ static int search(struct command *command, struct ph_error *err)
     if (!is_resumed) {
         command->header = new_header();
     }
-    int result = list_accounts(command, err);
-    if (result == PH_OK && directory != NULL) {
-        result = ph_search_export_open(directory, is_resumed, &run->export, err);
+    PH_TRY(list_accounts(command, err));
+    if (directory != NULL) {
+        PH_TRY(ph_search_export_open(directory, is_resumed, &run->export, err));
     }
-    if (result == PH_OK && is_resumed) {
-        result = replay(command, err);
-    } else if (result == PH_OK) {
+    if (is_resumed) {
+        PH_TRY(replay(command, err));
+    } else {
         save(run, command->header);
     }
-    result = result == PH_OK ? search_accounts(command, err) : result;
-    if (result == PH_OK) {
-        json_object_set_new(run->summary, "not_searched", ph_search_count_not_searched(run));
-    }
-    return result == PH_OK && run->export != NULL ? finish_export(command, err) : result;
+    PH_TRY(search_accounts(command, err));
+    json_object_set_new(run->summary, "not_searched", ph_search_count_not_searched(run));
+    return run->export != NULL ? finish_export(command, err) : PH_OK;
 }
 
 static int execute(struct command *command, const struct ph_config *config, struct ph_error *err)

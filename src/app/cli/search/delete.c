@@ -5,6 +5,7 @@
 #include "admin/operations/mail/search.h"
 #include "app/cli/search/search.h"
 #include "app/command/input.h"
+#include "base/local.h"
 
 struct outcomes {
     json_t *held;
@@ -13,7 +14,7 @@ struct outcomes {
 
 void ph_search_select(struct ph_search_run *run, const json_t *items)
 {
-    json_t *selected = json_array();
+    json_auto_t *selected = json_array();
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
         if (json_is_true(json_object_get(item, "journal")) && json_object_get(item, "error") == NULL &&
@@ -23,10 +24,8 @@ void ph_search_select(struct ph_search_run *run, const json_t *items)
             json_array_append(selected, item);
         }
     }
-    json_t *batches = ph_search_batches(selected, PH_SEARCH_BATCH_MAX);
+    json_auto_t *batches = ph_search_batches(selected, PH_SEARCH_BATCH_MAX);
     json_array_extend(run->batches, batches);
-    json_decref(batches);
-    json_decref(selected);
 }
 
 static uint64_t count_selected(const struct ph_search_run *run)
@@ -69,7 +68,7 @@ static int confirm(const struct ph_search_run *run, struct ph_error *err)
 static int delete_batch(struct ph_search_run *run, const json_t *batch, struct outcomes *outcomes,
                         struct ph_error *err)
 {
-    json_t *items = json_array();
+    json_auto_t *items = json_array();
     const int result = ph_search_ask(run, "search delete", batch, items, NULL, err);
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *item = json_array_get(items, i);
@@ -81,7 +80,6 @@ static int delete_batch(struct ph_search_run *run, const json_t *batch, struct o
                                   ph_search_name(batch, ph_search_text(item, "id")));
         }
     }
-    json_decref(items);
     return result;
 }
 
@@ -111,11 +109,9 @@ int ph_search_delete(struct ph_search_run *run, struct ph_error *err)
         report_dry_run(run);
         return PH_OK;
     }
-    int result = confirm(run, err);
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(confirm(run, err));
     struct outcomes outcomes = {.held = json_array(), .missing = json_array()};
+    int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < json_array_size(run->batches); i++) {
         result = delete_batch(run, json_array_get(run->batches, i), &outcomes, err);
         ph_search_print_progress(run);

@@ -14,6 +14,7 @@
 #include "admin/operations/mail/search.h"
 #include "app/cli/search/search.h"
 #include "app/command/terminal.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "migrate/format/csv.h"
 
@@ -159,13 +160,11 @@ static void put_cell(FILE *out, const json_t *value, bool is_plain)
         fputs(json_string_value(value), out);
     } else if (json_string_length(value) > 0) {
         /* Control characters are replaced first, because a spreadsheet skips some of them before a formula. */
-        struct ph_buf safe = PH_BUF(SIZE_MAX / 2);
+        PH_LOCAL_BUF(safe, SIZE_MAX / 2);
         ph_terminal_escape(ph_bytes_str(json_string_value(value)), &safe);
-        struct ph_buf cell = PH_BUF(CELL_BYTES_MAX);
+        PH_LOCAL_BUF(cell, CELL_BYTES_MAX);
         ph_csv_put_text(ph_buf_view(&safe), &cell);
         (void)fwrite(cell.ptr, 1, cell.len, out);
-        ph_buf_fini(&cell);
-        ph_buf_fini(&safe);
     }
 }
 
@@ -175,10 +174,7 @@ static int attach_file(struct ph_search_export *export, json_t *item, const char
     const char *id = ph_search_text(item, "id");
     if (json_object_get(export->digests, id) == NULL) {
         char digest[PH_SEARCH_DIGEST_LEN + 1];
-        const int result = add_sum(export, path, digest, err);
-        if (result != PH_OK) {
-            return result;
-        }
+        PH_TRY(add_sum(export, path, digest, err));
         json_object_set_new(export->digests, id, json_string(digest));
     }
     json_object_set_new(item, "file", json_string(path));
@@ -229,21 +225,19 @@ static int take_bytes(void *ctx, struct ph_bytes bytes, struct ph_error *err)
 static int fetch_missing(struct ph_search_run *run, const json_t *items, struct ph_error *err)
 {
     const struct ph_admin_sink sink = {run->export, take_item, take_bytes};
-    json_t *missing = json_array();
+    json_auto_t *missing = json_array();
     for (size_t i = 0; i < json_array_size(items); i++) {
         char path[PATH_BYTES];
         if (!find_file(run->export, ph_search_text(json_array_get(items, i), "id"), path)) {
             json_array_append(missing, json_array_get(items, i));
         }
     }
-    json_t *batches = ph_search_batches(missing, PH_SEARCH_BATCH_MAX);
+    json_auto_t *batches = ph_search_batches(missing, PH_SEARCH_BATCH_MAX);
     int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < json_array_size(batches); i++) {
         result = ph_search_ask_sink(run, "search export", json_array_get(batches, i), &sink, NULL, err);
         ph_search_print_progress(run);
     }
-    json_decref(batches);
-    json_decref(missing);
     return result;
 }
 
@@ -254,9 +248,9 @@ int ph_search_export_add(struct ph_search_run *run, json_t *items, struct ph_err
         return PH_OK;
     }
     json_object_clear(export->errors);
-    int result = enter_account(export, ph_search_text(json_array_get(items, 0), "user"), err);
-    result = result == PH_OK ? fetch_missing(run, items, err) : result;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
+    PH_TRY(enter_account(export, ph_search_text(json_array_get(items, 0), "user"), err));
+    PH_TRY(fetch_missing(run, items, err));
+    for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
         const char *id = ph_search_text(item, "id");
         const bool is_match = json_object_get(item, "error") == NULL;
@@ -265,22 +259,22 @@ int ph_search_export_add(struct ph_search_run *run, json_t *items, struct ph_err
             json_object_set(item, "error", json_object_get(export->errors, id));
             run->not_exported++;
         } else if (is_match) {
-            result = attach_file(export, item, path, err);
+            PH_TRY(attach_file(export, item, path, err));
         }
-        result = result == PH_OK ? add_row(export, item, err) : result;
+        PH_TRY(add_row(export, item, err));
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_search_export_keep(struct ph_search_export *export, json_t *item, struct ph_error *err)
 {
     char path[PATH_BYTES];
-    int result = enter_account(export, ph_search_text(item, "user"), err);
-    if (result != PH_OK || !find_file(export, ph_search_text(item, "id"), path)) {
-        return result;
+    PH_TRY(enter_account(export, ph_search_text(item, "user"), err));
+    if (!find_file(export, ph_search_text(item, "id"), path)) {
+        return PH_OK;
     }
-    result = attach_file(export, item, path, err);
-    return result == PH_OK ? add_row(export, item, err) : result;
+    PH_TRY(attach_file(export, item, path, err));
+    return add_row(export, item, err);
 }
 
 /* ---- The directory ---- */
@@ -315,32 +309,29 @@ int ph_search_export_open(const char *directory, bool is_resumed, struct ph_sear
     if (!is_resumed && !is_empty(directory)) {
         return ph_fail(err, PH_ECONFLICT, "--export: %.160s is not empty; name a new directory", directory);
     }
-    int result = create(export, MANIFEST_PARTIAL, &export->manifest, err);
-    result = result == PH_OK ? create(export, SUMS_PARTIAL, &export->sums, err) : result;
-    for (size_t i = 0; result == PH_OK && i < COLUMN_COUNT; i++) {
+    PH_TRY(create(export, MANIFEST_PARTIAL, &export->manifest, err));
+    PH_TRY(create(export, SUMS_PARTIAL, &export->sums, err));
+    for (size_t i = 0; i < COLUMN_COUNT; i++) {
         /* Excel reads a file as UTF-8 only if it has a byte order mark. */
         fprintf(export->manifest, "%s%s%c", i == 0 ? "\xEF\xBB\xBF" : "", columns[i],
                 i + 1 < COLUMN_COUNT ? ',' : '\n');
     }
-    return result;
+    return PH_OK;
 }
 
 int ph_search_export_finish(struct ph_search_export *export, const json_t *description, struct ph_error *err)
 {
     char digest[PH_SEARCH_DIGEST_LEN + 1];
-    int result = sync_account(export, err);
-    result = result == PH_OK ? create(export, MESSAGE_PARTIAL, &export->message, err) : result;
-    if (result == PH_OK) {
-        json_dumpf(description, export->message, JSON_INDENT(2) | JSON_ENSURE_ASCII);
-        fputc('\n', export->message);
-        result = commit(export, &export->message, MESSAGE_PARTIAL, "search.json", err);
-    }
-    result =
-        result == PH_OK ? commit(export, &export->manifest, MANIFEST_PARTIAL, "manifest.csv", err) : result;
-    result = result == PH_OK ? add_sum(export, "manifest.csv", digest, err) : result;
-    result = result == PH_OK ? add_sum(export, "search.json", digest, err) : result;
-    result = result == PH_OK ? commit(export, &export->sums, SUMS_PARTIAL, "SHA256SUMS", err) : result;
-    return result == PH_OK && fsync(export->fd) != 0 ? fail(export, "SHA256SUMS", err) : result;
+    PH_TRY(sync_account(export, err));
+    PH_TRY(create(export, MESSAGE_PARTIAL, &export->message, err));
+    json_dumpf(description, export->message, JSON_INDENT(2) | JSON_ENSURE_ASCII);
+    fputc('\n', export->message);
+    PH_TRY(commit(export, &export->message, MESSAGE_PARTIAL, "search.json", err));
+    PH_TRY(commit(export, &export->manifest, MANIFEST_PARTIAL, "manifest.csv", err));
+    PH_TRY(add_sum(export, "manifest.csv", digest, err));
+    PH_TRY(add_sum(export, "search.json", digest, err));
+    PH_TRY(commit(export, &export->sums, SUMS_PARTIAL, "SHA256SUMS", err));
+    return fsync(export->fd) != 0 ? fail(export, "SHA256SUMS", err) : PH_OK;
 }
 
 void ph_search_export_free(struct ph_search_export **export)

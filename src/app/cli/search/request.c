@@ -132,15 +132,12 @@ bool ph_search_digest_file(int fd, char out_hex[PH_SEARCH_DIGEST_LEN + 1])
 /* Returns the number of queued messages in STATE, or of all for NULL. Returns -1 if the queue cannot be read. */
 static json_int_t count_queued(const struct ph_search_run *run, const char *state)
 {
-    json_t *arguments = json_pack("{s:b, s:s*}", "count", 1, "state", state);
-    json_t *answer = NULL;
+    json_auto_t *arguments = json_pack("{s:b, s:s*}", "count", 1, "state", state);
+    json_auto_t *answer = NULL;
     struct ph_error ignored = {0};
-    const json_int_t count = ph_search_ask(run, "queue list", arguments, NULL, &answer, &ignored) == PH_OK
-                                 ? json_integer_value(json_object_get(answer, "messages"))
-                                 : -1;
-    json_decref(answer);
-    json_decref(arguments);
-    return count;
+    return ph_search_ask(run, "queue list", arguments, NULL, &answer, &ignored) == PH_OK
+               ? json_integer_value(json_object_get(answer, "messages"))
+               : -1;
 }
 
 json_t *ph_search_count_not_searched(const struct ph_search_run *run)

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "app/cli/search/search.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { KEEP_SECONDS = 7 * 86400, NAME_BYTES = 64, RECORD_BYTES_MAX = 16 << 20 };
@@ -102,7 +103,7 @@ int ph_search_state_open(const char *data_dir, const json_t *query, bool restart
 json_t *ph_search_state_next(struct ph_search_state *state)
 {
     enum { READ_BYTES = 4096 };
-    struct ph_buf line = PH_BUF(RECORD_BYTES_MAX);
+    PH_LOCAL_BUF(line, RECORD_BYTES_MAX);
     json_t *record = NULL;
     for (uint8_t *piece; (piece = ph_buf_reserve(&line, READ_BYTES)) != NULL;) {
         const ssize_t len = pread(state->fd, piece, READ_BYTES, state->end + (off_t)line.len);
@@ -117,13 +118,12 @@ json_t *ph_search_state_next(struct ph_search_state *state)
         }
     }
     state->end += record == NULL ? 0 : (off_t)line.len + 1;
-    ph_buf_fini(&line);
     return record;
 }
 
 int ph_search_state_add(struct ph_search_state *state, const json_t *record, struct ph_error *err)
 {
-    char *text = json_dumps(record, JSON_COMPACT);
+    PH_LOCAL_HEAP char *text = json_dumps(record, JSON_COMPACT);
     /* The truncation removes a record that a crash has left incomplete. */
     const int len = text != NULL && ftruncate(state->fd, state->end) == 0 &&
                             lseek(state->fd, state->end, SEEK_SET) == state->end
@@ -131,7 +131,6 @@ int ph_search_state_add(struct ph_search_state *state, const json_t *record, str
                         : -1;
     const int result =
         len < 0 ? ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot write %s", state->name) : PH_OK;
-    free(text);
     state->end += len < 0 ? 0 : len;
     return result;
 }

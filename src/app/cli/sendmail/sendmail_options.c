@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses sendmail's traditional options. They may be combined (-ti), attached to their values, and mixed with recipients. */
 #include "app/cli/sendmail/sendmail.h"
+#include "base/local.h"
 
 static const char WITH_VALUE[] = "ABbCceFfhLNOopRrVX";
 static const char IGNORED_FLAGS[] = "GmnUvx";
@@ -96,20 +97,19 @@ int ph_sendmail_parse(const struct ph_cli_call *call, struct ph_sendmail_options
 {
     *out_options = (struct ph_sendmail_options){.config_path = call->values[PH_CLI_CONFIG]};
     bool has_ended = false;
-    int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < call->word_count; at++) {
+    for (size_t at = 0; at < call->word_count; at++) {
         const char *word = call->words[at];
         if (has_ended || word[0] != '-' || word[1] == '\0') {
             out_options->recipients[out_options->recipient_count++] = word;
         } else if (strcmp(word, "--") == 0) {
             has_ended = true;
         } else {
-            result = take_word(call, &at, out_options, err);
+            PH_TRY(take_word(call, &at, out_options, err));
         }
     }
-    if (result == PH_OK && out_options->mode == PH_SENDMAIL_SUBMIT && !out_options->reads_recipients &&
+    if (out_options->mode == PH_SENDMAIL_SUBMIT && !out_options->reads_recipients &&
         out_options->recipient_count == 0) {
-        result = ph_fail(err, PH_EINVALID, "expected recipients, or -t to read them from the header");
+        return ph_fail(err, PH_EINVALID, "expected recipients, or -t to read them from the header");
     }
-    return result;
+    return PH_OK;
 }

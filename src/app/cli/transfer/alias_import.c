@@ -3,6 +3,7 @@
 #include "account/accounts.h"
 #include "account/address.h"
 #include "app/cli/transfer/list_import.h"
+#include "base/local.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/alias_list.h"
 
@@ -91,7 +92,7 @@ static int read_host_names(struct ph_list_import *import, const ph_alias_entries
                            struct ph_arena *arena, struct host_names *out_names)
 {
     const struct ph_admin_sink sink = {.ctx = out_names, .item = drop_local_domain};
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     *out_names = (struct host_names){.hostname = ph_bytes_str(import->config->root->hostname)};
     if (import->domain != NULL) {
         out_names->localhost_domain = ph_bytes_str(ph_arena_printf(arena, "localhost.%s", import->domain));
@@ -99,13 +100,8 @@ static int read_host_names(struct ph_list_import *import, const ph_alias_entries
     if (!has_target_at(entries, out_names)) {
         return PH_OK;
     }
-    int result = ph_list_import_connect(import);
-    if (result == PH_OK) {
-        result =
-            ph_channel_ask(import->channel, "domain list", json_object(), NULL, &sink, &answer, &import->err);
-    }
-    json_decref(answer);
-    return result;
+    PH_TRY(ph_list_import_connect(import));
+    return ph_channel_ask(import->channel, "domain list", json_object(), NULL, &sink, &answer, &import->err);
 }
 
 /* Returns the first few targets of each catch-all of the file, by "@domain". */
@@ -150,10 +146,9 @@ static json_t *select_catch_alls(const json_t *catch_alls, const json_t *targets
 static int take_entry(struct ph_list_import *import, const struct ph_alias_entry *entry,
                       const struct host_names *names, const json_t *catch_alls)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_list_line line = {.number = entry->line, .message = entry->error};
-    json_t *targets = json_array();
-    ph_arena_init(&arena, 0);
+    json_auto_t *targets = json_array();
     line.address = ph_bytes_str(ph_account_text_quote(entry->source, &arena));
     for (size_t i = 0; i < entry->target_count; i++) {
         struct ph_error err = {0};
@@ -180,30 +175,23 @@ static int take_entry(struct ph_list_import *import, const struct ph_alias_entry
         line.entry = json_pack("{s:o, s:O, s:o}", "address", ph_list_import_string(entry->source), "targets",
                                targets, "catch_alls", select_catch_alls(catch_alls, targets));
     }
-    const int result = ph_list_import_line(import, &line);
-    json_decref(targets);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_list_import_line(import, &line);
 }
 
 static int read_aliases(struct ph_list_import *import, struct ph_bytes text)
 {
-    struct ph_arena arena;
-    ph_alias_entries entries = {0};
+    PH_LOCAL_ARENA(arena);
+    PH_LOCAL_HEAP ph_alias_entries entries = {0};
     struct host_names names;
-    ph_arena_init(&arena, 0);
     ph_alias_list_read(text, &arena, &entries);
     int result = read_host_names(import, &entries, &arena, &names);
     for (size_t i = 0; i < entries.count; i++) {
         check_source(import, &entries.items[i], &arena);
     }
-    json_t *catch_alls = list_catch_alls(import, &entries, &names, &arena);
+    json_auto_t *catch_alls = list_catch_alls(import, &entries, &names, &arena);
     for (size_t i = 0; result == PH_OK && i < entries.count; i++) {
         result = take_entry(import, &entries.items[i], &names, catch_alls);
     }
-    json_decref(catch_alls);
-    ph_array_fini(&entries);
-    ph_arena_fini(&arena);
     return result;
 }
 

@@ -11,6 +11,7 @@
 #include "admin/recovery/recovery.h"
 #include "app/cli/transfer/remote.h"
 #include "app/command/terminal.h"
+#include "base/local.h"
 #include "base/plural.h"
 
 enum { PROGRESS_MS = 5000 };
@@ -54,8 +55,8 @@ static int ask_source(void *ctx, struct ph_bytes request, ph_migration_write *wr
 {
     struct ph_cli_pass *pass = ctx;
     const struct ph_admin_sink sink = {write_ctx, NULL, write};
-    struct ph_spool content;
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
+    PH_LOCAL(ph_spool_fini) struct ph_spool content;
     ph_spool_init(&content, "", request.len + 1, request.len + 1);
     int result = ph_spool_write(&content, request, err);
     if (result == PH_OK) {
@@ -64,8 +65,6 @@ static int ask_source(void *ctx, struct ph_bytes request, ph_migration_write *wr
         result = ph_channel_ask(pass->source, "store read", arguments, &content, &sink, &answer, err);
     }
     pass->has_source_failed |= result != PH_OK;
-    json_decref(answer);
-    ph_spool_fini(&content);
     return result;
 }
 

@@ -8,6 +8,7 @@
 #include "app/cli/transfer/pass.h"
 #include "app/command/check_config.h"
 #include "app/storage/layers.h"
+#include "base/local.h"
 
 struct run {
     struct ph_cli_pass pass;
@@ -20,7 +21,7 @@ struct run {
 static void print_json(const struct run *run)
 {
     const struct ph_migration_counts *c = &run->pass.counts;
-    json_t *result = json_pack(
+    json_auto_t *result = json_pack(
         "{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:O}", "complete", c->is_complete, "mailboxes",
         (json_int_t)c->mailboxes, "mailboxes_unchanged", (json_int_t)c->mailboxes_unchanged, "copied",
         (json_int_t)c->copied, "bytes", (json_int_t)c->bytes, "updated", (json_int_t)c->updated, "removed",
@@ -28,7 +29,6 @@ static void print_json(const struct run *run)
         (json_int_t)c->queued, "problems", run->pass.problems);
     json_dumpf(result, stdout, JSON_INDENT(2));
     fputc('\n', stdout);
-    json_decref(result);
 }
 
 static void print_text(const struct ph_migration_counts *c)
@@ -102,12 +102,9 @@ static int migrate(struct run *run, struct ph_error *err)
     /* Without a source, only an existing target can be finished, so none is created. */
     const bool may_lack_source =
         accepts_incomplete && ph_layers_require_store(run->target_config, &(struct ph_error){0}) == PH_OK;
-    int result = may_lack_source ? PH_OK : ph_layers_require_store(run->source_config, err);
-    result = result == PH_OK ? open_target(run, err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
-    result = ph_channel_open(run->source_config, &run->pass.source, err);
+    PH_TRY(may_lack_source ? PH_OK : ph_layers_require_store(run->source_config, err));
+    PH_TRY(open_target(run, err));
+    int result = ph_channel_open(run->source_config, &run->pass.source, err);
     if (result != PH_OK) {
         return accepts_incomplete && result != PH_EBUSY ? accept_without_source(run, result, err) : result;
     }

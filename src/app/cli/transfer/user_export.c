@@ -2,7 +2,6 @@
 /* `posthouse user export`: writes the users as CSV or JSON. Nothing is written until the list is complete. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 #include "app/command/check_config.h"
 #include "app/command/terminal.h"
 #include "app/storage/channel.h"
+#include "base/local.h"
 #include "base/plural.h"
 #include "base/utf8.h"
 #include "migrate/format/csv.h"
@@ -54,9 +54,8 @@ static int take_user(void *ctx, json_t *item, struct ph_error *err)
 {
     struct export *export = ctx;
     if (export->is_json) {
-        char *line = json_dumps(item, JSON_COMPACT);
+        PH_LOCAL_HEAP char *line = json_dumps(item, JSON_COMPACT);
         ph_buf_printf(&export->text, "%s\n%s", export->count > 0 ? "," : "", line == NULL ? "null" : line);
-        free(line);
     }
     for (unsigned i = 0; !export->is_json && i < COLUMN_COUNT; i++) {
         const json_t *value = json_object_get(item, columns[i]);

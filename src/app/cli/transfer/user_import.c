@@ -2,6 +2,7 @@
 /* `posthouse user import`: turns the lines of a list of users into entries for the operation of the same name. */
 #include "app/cli/transfer/list_import.h"
 #include "auth/password/foreign_hash.h"
+#include "base/local.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/user_list.h"
 
@@ -61,9 +62,8 @@ static void check_entry(struct ph_list_import *import, const struct ph_user_entr
 
 static int take_entry(const struct ph_user_entry *entry, void *ctx)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_list_line line = {.number = entry->line, .message = entry->warning};
-    ph_arena_init(&arena, 0);
     if (entry->skipped != NULL) {
         line.address = ph_bytes_str(ph_account_text_quote(entry->user, &arena));
         line.outcome = "skipped";
@@ -71,9 +71,7 @@ static int take_entry(const struct ph_user_entry *entry, void *ctx)
     } else if (entry->error != NULL || entry->scheme != NULL) { /* otherwise a warning about the header */
         check_entry(ctx, entry, &arena, &line);
     }
-    const int result = ph_list_import_line(ctx, &line);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_list_import_line(ctx, &line);
 }
 
 static int read_users(struct ph_list_import *import, struct ph_bytes text)
