@@ -41,14 +41,14 @@ static int drop_poster(const struct ph_rule_job *job, const struct ph_rule *rule
 {
     struct ph_rule placeholder = *rule;
     placeholder.key = ph_rule_removed_term(job, ph_rule_name_of(job, rule->key));
-    int result = ph_rule_set(job->admin->accounts, PH_RULE_POSTER, &placeholder, job->err);
-    result = result == PH_OK ? drop(job, PH_RULE_POSTER, rule) : result;
-    result = result == PH_OK ? ph_account_learn_changes(job->admin, job->err) : result;
+    PH_TRY(ph_rule_set(job->admin->accounts, PH_RULE_POSTER, &placeholder, job->err));
+    PH_TRY(drop(job, PH_RULE_POSTER, rule));
+    PH_TRY(ph_account_learn_changes(job->admin, job->err));
     const struct ph_rule *other = ph_rules_with(job, PH_RULE_POSTER, PH_RULE_SUBJECT, rule->subject);
     while (other != NULL && ph_rule_is_removed(job, other->key)) {
         other = other->next;
     }
-    return result == PH_OK && other != NULL ? drop(job, PH_RULE_POSTER, &placeholder) : result;
+    return other != NULL ? drop(job, PH_RULE_POSTER, &placeholder) : PH_OK;
 }
 
 int ph_rules_drop(const struct ph_rule_job *job, enum ph_account_state kind, enum ph_rule_part part,

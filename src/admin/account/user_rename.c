@@ -58,11 +58,11 @@ static int check_names(struct renaming *r)
 
 static int check(struct renaming *r)
 {
-    int result = check_names(r);
+    PH_TRY(check_names(r));
     const struct ph_account_job target = job_of(r, r->to);
-    result = result == PH_OK ? ph_account_prepare_name(&target) : result;
-    result = result == PH_OK ? ph_account_claim_name(r->admin->accounts, r->to, r->err) : result;
-    return result == PH_OK ? ph_user_check_no_mailboxes(r->admin->mailboxes, r->to, r->err) : result;
+    PH_TRY(ph_account_prepare_name(&target));
+    PH_TRY(ph_account_claim_name(r->admin->accounts, r->to, r->err));
+    return ph_user_check_no_mailboxes(r->admin->mailboxes, r->to, r->err);
 }
 
 static int begin(struct renaming *r)

@@ -35,16 +35,14 @@ int ph_op_admin_add(struct ph_operation *op)
     struct ph_role role = {0};
     struct ph_bytes user = {0};
     struct ph_bytes name = {0};
-    int result = ph_op_text_or(op, "role", PH_BYTES(""), &name);
-    result = result == PH_OK ? ph_role_parse(name, &role, op->err) : result;
-    result = result == PH_OK ? ph_op_granted_domains(op, &role.grant.domains) : result;
-    result = result == PH_OK ? take_user(op, &user) : result;
-    if (result == PH_OK &&
-        ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, user, NULL, NULL)) {
+    PH_TRY(ph_op_text_or(op, "role", PH_BYTES(""), &name));
+    PH_TRY(ph_role_parse(name, &role, op->err));
+    PH_TRY(ph_op_granted_domains(op, &role.grant.domains));
+    PH_TRY(take_user(op, &user));
+    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, user, NULL, NULL)) {
         return ph_fail(op->err, PH_EINVALID, "a shared mailbox cannot be an administrator");
     }
     role.grant.domains = ph_customer_domains(accounts, role.grant.domains, &op->arena);
-    PH_TRY(result);
     PH_TRY(ph_role_set(accounts, user, &role, op->err));
     json_object_update_new(op->result, item_of(op, user, &role));
     ph_op_warn(op, ph_user_is_blocked(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);

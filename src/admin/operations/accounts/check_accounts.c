@@ -195,22 +195,16 @@ int ph_op_check_accounts(struct ph_operation *op)
     if (ph_accounts_is_shared_with_james(op->admin->accounts)) {
         return PH_OK;
     }
-    json_t *owners = json_object();
-    int result = ph_op_check_mappings(op);
-    result = result == PH_OK ? check_groups(op) : result;
-    struct spellings spellings = {op, json_object()};
-    result = result == PH_OK
-                 ? ph_user_list(op->admin->accounts, PH_BYTES(""), check_spelling, &spellings, op->err)
-                 : result;
-    result = result == PH_OK ? ph_mapping_list(op->admin->accounts, PH_BYTES(""), check_source_spelling,
-                                               &spellings, op->err)
-                             : result;
-    result = result == PH_OK ? list_owners(&spellings, owners) : result;
-    json_decref(spellings.first);
-    for (void *at = json_object_iter(owners); result == PH_OK && at != NULL;
-         at = json_object_iter_next(owners, at)) {
-        result = check_owner(op, ph_bytes_of(json_object_iter_key(at), json_object_iter_key_len(at)));
+    json_auto_t *owners = json_object();
+    PH_TRY(ph_op_check_mappings(op));
+    PH_TRY(check_groups(op));
+    json_auto_t *first = json_object();
+    struct spellings spellings = {op, first};
+    PH_TRY(ph_user_list(op->admin->accounts, PH_BYTES(""), check_spelling, &spellings, op->err));
+    PH_TRY(ph_mapping_list(op->admin->accounts, PH_BYTES(""), check_source_spelling, &spellings, op->err));
+    PH_TRY(list_owners(&spellings, owners));
+    for (void *at = json_object_iter(owners); at != NULL; at = json_object_iter_next(owners, at)) {
+        PH_TRY(check_owner(op, ph_bytes_of(json_object_iter_key(at), json_object_iter_key_len(at))));
     }
-    json_decref(owners);
-    return result;
+    return PH_OK;
 }

@@ -158,22 +158,20 @@ static int select_domain(struct ph_bytes domain, void *ctx)
 int ph_op_domain_totals(struct ph_operation *op)
 {
     struct ph_bytes search = PH_BYTES("");
-    int result = ph_op_text_or(op, "search", search, &search);
-    struct selecting s = {op, ph_arena_strdup(&op->arena, search), json_array(), json_object()};
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    result = result == PH_OK ? ph_domain_list(op->admin->accounts, select_domain, &s, op->err) : result;
-    result = result == PH_OK
-                 ? ph_user_list(op->admin->accounts, PH_BYTES(""), ph_op_group_user, s.domains, op->err)
-                 : result;
-    result = result == PH_OK ? sum_usage(op, s.domains) : result;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(s.names); i++) {
+    PH_TRY(ph_op_text_or(op, "search", search, &search));
+    json_auto_t *names = json_array();
+    json_auto_t *domains = json_object();
+    struct selecting s = {op, ph_arena_strdup(&op->arena, search), names, domains};
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_domain_list(op->admin->accounts, select_domain, &s, op->err));
+    PH_TRY(ph_user_list(op->admin->accounts, PH_BYTES(""), ph_op_group_user, domains, op->err));
+    PH_TRY(sum_usage(op, domains));
+    for (size_t i = 0; i < json_array_size(names); i++) {
         json_t *item = json_object();
-        describe(op, ph_bytes_str(json_string_value(json_array_get(s.names, i))), s.domains, item);
-        result = ph_op_item(op, item);
+        describe(op, ph_bytes_str(json_string_value(json_array_get(names, i))), domains, item);
+        PH_TRY(ph_op_item(op, item));
     }
-    json_decref(s.names);
-    json_decref(s.domains);
-    return result;
+    return PH_OK;
 }
 
 /* ---- set ---- */
@@ -218,32 +216,33 @@ int ph_op_domain_set(struct ph_operation *op)
     struct ph_bytes domain = {0};
     const bool has_customer = json_object_get(op->request->arguments, "customer") != NULL;
     bool has_value = false;
-    int result = ph_op_text(op, "domain", &domain);
+    PH_TRY(ph_op_text(op, "domain", &domain));
     const bool is_site = ph_bytes_eq(domain, PH_BYTES("all"));
     domain = PH_BYTES("");
-    result = result == PH_OK && !is_site ? ph_op_domain(op, &domain) : result;
-    for (unsigned i = 0; result == PH_OK && i < PH_DOMAIN_SETTING_COUNT; i++) {
+    PH_TRY(!is_site ? ph_op_domain(op, &domain) : PH_OK);
+    for (unsigned i = 0; i < PH_DOMAIN_SETTING_COUNT; i++) {
         has_value = has_value || is_given(op, i);
-        result = is_given(op, i) ? read_value(op, i, is_site, &values[i]) : PH_OK;
+        PH_TRY(is_given(op, i) ? read_value(op, i, is_site, &values[i]) : PH_OK);
     }
-    if (result == PH_OK && !has_value && !has_customer) {
+    if (!has_value && !has_customer) {
         return ph_fail(op->err, PH_EINVALID,
                        "nothing to set: give a customer, a user limit, a total quota or isolation");
     }
-    if (result == PH_OK && has_customer && is_site) {
+    if (has_customer && is_site) {
         return ph_fail(op->err, PH_EINVALID, "only isolation can be set for all domains: name a domain");
     }
-    if (result == PH_OK && has_value && ph_op_flag(op, "dry-run")) {
+    if (has_value && ph_op_flag(op, "dry-run")) {
         return ph_fail(op->err, PH_EINVALID, "a dry run is possible only for a change of the customer alone");
     }
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
-    result = result == PH_OK && has_customer ? ph_op_customer_set(op, domain) : result;
-    for (unsigned i = 0; result == PH_OK && i < PH_DOMAIN_SETTING_COUNT; i++) {
-        result = is_given(op, i) ? ph_domain_setting_set(op->admin->accounts, domain, i, values[i], op->err)
-                                 : PH_OK;
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(has_customer ? ph_op_customer_set(op, domain) : PH_OK);
+    for (unsigned i = 0; i < PH_DOMAIN_SETTING_COUNT; i++) {
+        if (is_given(op, i)) {
+            PH_TRY(ph_domain_setting_set(op->admin->accounts, domain, i, values[i], op->err));
+        }
     }
     const bool may_isolate = is_given(op, PH_DOMAIN_ISOLATION) && values[PH_DOMAIN_ISOLATION] != 0;
-    return result == PH_OK && may_isolate ? ph_op_warn_of_isolated_aliases(op, domain) : result;
+    return may_isolate ? ph_op_warn_of_isolated_aliases(op, domain) : PH_OK;
 }
 
 /* ---- suspend, resume ---- */

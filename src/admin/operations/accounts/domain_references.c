@@ -95,17 +95,15 @@ static int read_from_index(struct ph_domain_references *references,
                            const struct ph_domain_references *earlier)
 {
     struct ph_operation *op = references->op;
-    struct reading r = {references, json_object(), json_object()};
+    json_auto_t *kept = json_object();
+    json_auto_t *followed = json_object();
+    struct reading r = {references, kept, followed};
     const struct ph_mapping_search own = {.from_domain = references->domain};
     const struct ph_mapping_search inbound = {
         .to = ph_address_join(PH_BYTES(""), references->domain, &op->arena)};
-    int result = ph_mapping_search(op->admin->accounts, &own, keep_once, &r, op->err);
-    result =
-        result == PH_OK ? ph_mapping_search(op->admin->accounts, &inbound, keep_once, &r, op->err) : result;
-    result = result == PH_OK ? follow_aliases(&r, (earlier != NULL ? earlier : references)->first) : result;
-    json_decref(r.kept);
-    json_decref(r.followed);
-    return result;
+    PH_TRY(ph_mapping_search(op->admin->accounts, &own, keep_once, &r, op->err));
+    PH_TRY(ph_mapping_search(op->admin->accounts, &inbound, keep_once, &r, op->err));
+    return follow_aliases(&r, (earlier != NULL ? earlier : references)->first);
 }
 
 int ph_domain_references_read(struct ph_operation *op, struct ph_bytes domain,

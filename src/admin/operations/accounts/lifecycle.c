@@ -205,9 +205,8 @@ static int set_limits(struct ph_operation *op, struct ph_bytes user)
         }
     }
     /* The list that is not given is written again, so it must be the current one. */
-    const int result = ph_account_learn_changes(op->admin, op->err);
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
     struct ph_login_limits limits = ph_access_limits(op->admin->accounts, user, &op->arena);
-    PH_TRY(result);
     PH_TRY(ph_op_text_or(op, "protocols", limits.protocols, &limits.protocols));
     PH_TRY(ph_op_text_or(op, "networks", limits.networks, &limits.networks));
     PH_TRY(ph_access_parse_limits(&limits, &op->arena, op->err));

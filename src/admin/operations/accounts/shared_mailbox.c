@@ -53,19 +53,17 @@ static int add_account(struct ph_operation *op, struct ph_bytes address, void *c
     struct ph_user_row row = {.name = address};
     struct ph_bytes plain;
     /* A local account would hide an alias or a group of the directory. */
-    int result = ph_group_check(accounts, address, op->err);
+    const int result = ph_group_check(accounts, address, op->err);
     if (result == PH_OK) {
         return ph_fail(op->err, PH_ECONFLICT, "%.160s is already an alias or a group",
                        ph_arena_strdup(&op->arena, address));
     }
-    result = result == PH_ENOTFOUND ? PH_OK : result;
-    result =
-        result == PH_OK ? ph_credential_parse(accounts, &none, &op->arena, &row, &plain, op->err) : result;
-    result = result == PH_OK ? ph_user_add_row(accounts, &row, op->err) : result;
-    ph_op_warn(op, result == PH_OK ? ph_op_inheritance_warning(op, address) : NULL);
-    return result == PH_OK ? ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, address,
-                                                  PH_BYTES("1"), op->err)
-                           : result;
+    PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
+    PH_TRY(ph_credential_parse(accounts, &none, &op->arena, &row, &plain, op->err));
+    PH_TRY(ph_user_add_row(accounts, &row, op->err));
+    ph_op_warn(op, ph_op_inheritance_warning(op, address));
+    return ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, address, PH_BYTES("1"),
+                                op->err);
 }
 
 static int provide_account(struct ph_operation *op, struct ph_bytes address)
@@ -138,17 +136,15 @@ int ph_op_shared_mailbox_create(struct ph_operation *op)
         return ph_fail(op->err, PH_EINVALID,
                        "in a keyspace shared with James, share mailboxes through James");
     }
-    int result = ph_op_user_name(op, "address", &address);
-    result = result == PH_OK ? find_grantee(op, address, &grantee) : result;
-    result = result == PH_OK ? provide_account(op, address) : result;
-    result = result == PH_OK ? create_mailboxes(op, address) : result;
-    result = result == PH_OK ? grant_mailboxes(op, address, grantee.identifier) : result;
+    PH_TRY(ph_op_user_name(op, "address", &address));
+    PH_TRY(find_grantee(op, address, &grantee));
+    PH_TRY(provide_account(op, address));
+    PH_TRY(create_mailboxes(op, address));
+    PH_TRY(grant_mailboxes(op, address, grantee.identifier));
     struct ph_rule rule = {.subject = ph_term_account(accounts, address, &op->arena),
                            .key = grantee.term,
                            .value = PH_BYTES(PH_RULE_YES)};
     const struct ph_rule_job job = {op->admin, &op->arena, op->err};
-    if (result == PH_OK) {
-        result = ph_rule_claim(&job, ph_rule_type_of(PH_RULE_SEND_AS), &rule, ph_op_author(op->request));
-    }
-    return result == PH_OK ? ph_rule_set(accounts, PH_RULE_SEND_AS, &rule, op->err) : result;
+    PH_TRY(ph_rule_claim(&job, ph_rule_type_of(PH_RULE_SEND_AS), &rule, ph_op_author(op->request)));
+    return ph_rule_set(accounts, PH_RULE_SEND_AS, &rule, op->err);
 }

@@ -50,14 +50,14 @@ static int read_domain(struct ph_operation *op, struct ph_bytes *out_domain)
 static int read_rule(struct ph_operation *op, enum ph_account_state *out_kind, struct ph_rule *out_rule)
 {
     struct ph_bytes name = {0};
-    int result = ph_op_text(op, "name", &name);
-    result = result == PH_OK ? ph_op_text(op, "subject", &out_rule->subject) : result;
-    result = result == PH_OK ? ph_op_text(op, "key", &out_rule->key) : result;
-    result = result == PH_OK ? ph_op_text(op, "value", &out_rule->value) : result;
+    PH_TRY(ph_op_text(op, "name", &name));
+    PH_TRY(ph_op_text(op, "subject", &out_rule->subject));
+    PH_TRY(ph_op_text(op, "key", &out_rule->key));
+    PH_TRY(ph_op_text(op, "value", &out_rule->value));
     struct ph_bytes author = {0};
-    result = result == PH_OK ? ph_op_text_or(op, "author", PH_BYTES(""), &author) : result;
+    PH_TRY(ph_op_text_or(op, "author", PH_BYTES(""), &author));
     out_rule->author = ph_author_parse(author);
-    for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
+    for (size_t i = 0; i < PH_RULE_TYPE_COUNT; i++) {
         if (ph_bytes_eq(name, ph_bytes_str(ph_rule_types[i].command)) && out_rule->subject.len > 0) {
             *out_kind = ph_rule_types[i].kind;
             return ph_rule_types[i].needs_sending && !ph_accounts_can_send(op->admin->accounts)
@@ -65,7 +65,7 @@ static int read_rule(struct ph_operation *op, enum ph_account_state *out_kind, s
                        : PH_OK;
         }
     }
-    return result == PH_OK ? ph_fail(op->err, PH_EINVALID, "expected a kind of rule and a subject") : result;
+    return ph_fail(op->err, PH_EINVALID, "expected a kind of rule and a subject");
 }
 
 static int import_rule(struct ph_operation *op)
@@ -209,15 +209,14 @@ static int import_use(struct ph_operation *op)
     if (ph_use_name(use) == NULL) {
         return ph_fail(op->err, PH_EINVALID, "expected a special-use attribute");
     }
-    int result = ph_op_user_name(op, "user", &access.user);
+    PH_TRY(ph_op_user_name(op, "user", &access.user));
     search.wanted.user = access.user;
-    result = result == PH_OK ? ph_op_text(op, "mailbox", &search.wanted.name) : result;
-    result = result == PH_OK ? ph_uses_read(mailboxes, &access, &search.uses, op->err) : result;
-    result = result == PH_OK ? ph_mailbox_list(mailboxes, &access, access.user, see_mailbox, &search, op->err)
-                             : result;
+    PH_TRY(ph_op_text(op, "mailbox", &search.wanted.name));
+    PH_TRY(ph_uses_read(mailboxes, &access, &search.uses, op->err));
+    PH_TRY(ph_mailbox_list(mailboxes, &access, access.user, see_mailbox, &search, op->err));
     const unsigned present = search.is_found ? ph_uses_of(&search.uses, &search.wanted.id) : 0;
-    if (result != PH_OK || (present & use) != 0) {
-        return result;
+    if ((present & use) != 0) {
+        return PH_OK;
     }
     if (ph_uses_is_settled(&search.uses, use)) {
         return note_conflict(op, "the user has moved or removed it");
@@ -277,19 +276,16 @@ int ph_op_import_folder_use(struct ph_operation *op, const struct ph_mailbox *ma
     if (!ph_uses_are_possible(use) || ph_mailbox_name_is_inbox(mailbox->name)) {
         return PH_OK;
     }
-    int result = ph_uses_read(mailboxes, &access, &search.uses, op->err);
-    result = result == PH_OK ? ph_mailbox_list(mailboxes, &access, access.user, see_uses, &search, op->err)
-                             : result;
-    result = result == PH_OK ? ph_mailbox_list(mailboxes, &access, access.user, find_holder, &search, op->err)
-                             : result;
-    result = result == PH_OK ? check_empty(op, &access, mailbox, &is_empty) : result;
+    PH_TRY(ph_uses_read(mailboxes, &access, &search.uses, op->err));
+    PH_TRY(ph_mailbox_list(mailboxes, &access, access.user, see_uses, &search, op->err));
+    PH_TRY(ph_mailbox_list(mailboxes, &access, access.user, find_holder, &search, op->err));
+    PH_TRY(check_empty(op, &access, mailbox, &is_empty));
     const bool has_holder = search.holder.name.len > 0;
     bool is_free = is_empty || !ph_uses_is_settled(&search.uses, use);
-    if (result == PH_OK && is_free && has_holder && ph_uses_is_settled(&search.uses, use)) {
-        result = check_empty(op, &access, &search.holder, &is_free);
+    if (is_free && has_holder && ph_uses_is_settled(&search.uses, use)) {
+        PH_TRY(check_empty(op, &access, &search.holder, &is_free));
     }
     const unsigned present = ph_uses_of(&search.uses, &mailbox->id);
-    PH_TRY(result);
     /* An empty mailbox also loses the use that it had, so that imported mail does not become trash. */
     const unsigned uses = (is_empty ? present & use : present) | (is_free ? use : 0);
     struct ph_plan plan;

@@ -114,19 +114,15 @@ static int put_outcome(struct ph_operation *op, const struct test *test, const s
 int ph_op_route_test(struct ph_operation *op)
 {
     struct test test = {.client.family = PH_ADDRESS_IP};
-    int result = read_address(op, "from", &test.from);
-    result = result == PH_OK ? read_address(op, "to", &test.to) : result;
-    result = result == PH_OK ? read_client(op, &test) : result;
-    result = result == PH_OK ? read_origin(op, &test) : result;
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(read_address(op, "from", &test.from));
+    PH_TRY(read_address(op, "to", &test.to));
+    PH_TRY(read_client(op, &test));
+    PH_TRY(read_origin(op, &test));
+    PH_LOCAL(ph_delivery_free)
     struct ph_delivery *delivery = ph_delivery_new(op->admin->deliveries, &test.origin, test.from);
     run(op, &test, delivery);
-    for (const struct ph_outcome *one = ph_delivery_outcomes(delivery); result == PH_OK && one != NULL;
-         one = one->next) {
-        result = put_outcome(op, &test, one);
+    for (const struct ph_outcome *one = ph_delivery_outcomes(delivery); one != NULL; one = one->next) {
+        PH_TRY(put_outcome(op, &test, one));
     }
-    ph_delivery_free(&delivery);
-    return result;
+    return PH_OK;
 }

@@ -155,25 +155,25 @@ static int put_rules(const struct dump *dump, const struct ph_rule_type *type)
 
 int ph_op_dump(struct ph_operation *op)
 {
-    const struct dump dump = {op, json_object(), json_object(),
+    json_auto_t *all_domains = json_object();
+    json_auto_t *domains = json_object();
+    const struct dump dump = {op, all_domains, domains,
                               json_object_get(op->request->arguments, "domain") == NULL};
     struct ph_bytes domain = {0};
-    int result = ph_account_learn_changes(op->admin, op->err);
-    result = result == PH_OK ? ph_provision_read_domains(op, dump.all_domains) : result;
-    result = result == PH_OK && !dump.has_site ? ph_op_domain(op, &domain) : result;
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_provision_read_domains(op, all_domains));
+    PH_TRY(!dump.has_site ? ph_op_domain(op, &domain) : PH_OK);
     if (dump.has_site) {
-        json_object_update(dump.domains, dump.all_domains);
-    } else if (result == PH_OK) {
-        json_object_set_new(dump.domains, ph_arena_strdup(&op->arena, domain), json_true());
+        json_object_update(domains, all_domains);
+    } else {
+        json_object_set_new(domains, ph_arena_strdup(&op->arena, domain), json_true());
     }
-    result = result == PH_OK ? put_domains(&dump) : result;
-    result = result == PH_OK ? put_users(&dump) : result;
-    result = result == PH_OK ? put_mappings(&dump) : result;
-    result = result == PH_OK ? put(&dump, "rules", NULL, "value", json_object()) : result;
-    for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
-        result = put_rules(&dump, &ph_rule_types[i]);
+    PH_TRY(put_domains(&dump));
+    PH_TRY(put_users(&dump));
+    PH_TRY(put_mappings(&dump));
+    PH_TRY(put(&dump, "rules", NULL, "value", json_object()));
+    for (size_t i = 0; i < PH_RULE_TYPE_COUNT; i++) {
+        PH_TRY(put_rules(&dump, &ph_rule_types[i]));
     }
-    json_decref(dump.all_domains);
-    json_decref(dump.domains);
-    return result;
+    return PH_OK;
 }
