@@ -21,8 +21,7 @@ int ph_local_empty_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailb
     int result;
     while ((result = ph_mailbox_first_ids(mailboxes, &mailbox->id, ids, &count, &floor, err)) == PH_OK &&
            count > 0) {
-        result = is_kept ? ph_vault_keep(mailboxes, mailbox, ids, count, err) : PH_OK;
-        PH_TRY(result);
+        PH_TRY(is_kept ? ph_vault_keep(mailboxes, mailbox, ids, count, err) : PH_OK);
         PH_TRY(ph_mailbox_expunge_ids(mailboxes, mailbox, NULL, ids, count, floor.has_late, err));
     }
     return result;

@@ -228,7 +228,7 @@ int ph_imap_source_next_message(struct ph_source *source, struct ph_source_messa
 {
     struct ph_imap_source *account = (struct ph_imap_source *)source;
     for (;;) {
-        int result = account->is_fetching ? PH_OK : ask(account, err);
+        const int result = account->is_fetching ? PH_OK : ask(account, err);
         if (result == PH_OK && !account->is_fetching) {
             account->wanted.count = 0;
             account->shown.count = 0;
@@ -247,8 +247,7 @@ int ph_imap_source_next_message(struct ph_source *source, struct ph_source_messa
         }
         if (more < 0) {
             account->is_fetching = false;
-            result = recover(account, err);
-            PH_TRY(result);
+            PH_TRY(recover(account, err));
         }
     }
 }
