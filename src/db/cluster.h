@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The datacenters of the cluster, as the driver knows them. A store on SQLite has none.
+ * The datacenters, clock and timeout of the cluster, as the driver knows them. A store on SQLite has no datacenters.
  * Threads: any.
  */
 #ifndef PH_DB_CLUSTER_H
@@ -14,5 +14,8 @@ size_t ph_db_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max);
 /* Returns the time by which the rows of messages are timestamped now. That is Cassandra's clock, on which all servers agree, and
  * which also dates conditional writes. Does not block. */
 uint64_t ph_db_message_time_us(struct ph_db *db);
+
+/* Returns how long one request may take after it is sent, including its retries. 0 on SQLite. */
+unsigned ph_db_request_timeout_ms(const struct ph_db *db);
 
 #endif

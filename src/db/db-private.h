@@ -92,6 +92,7 @@ struct ph_db {
     struct ph_reserve *reserve;                                      /* reserve.h; NULL: none */
     const struct ph_cipher *cipher;                                  /* encryption.h */
     _Atomic(struct ph_date_guard *) date_guard;                      /* trusted_date.h; NULL: not loaded */
+    unsigned request_timeout_ms;                                     /* cluster.h */
     bool lacks_sending_tables;                                       /* sending.h */
     unsigned james_tables;                                           /* james_tables.h */
     bool has_slash_separator;                                        /* separator.h */

@@ -148,6 +148,11 @@ size_t ph_db_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max)
     return db->engine->datacenters != NULL ? db->engine->datacenters(db, out_ids, max) : 0;
 }
 
+unsigned ph_db_request_timeout_ms(const struct ph_db *db)
+{
+    return db->request_timeout_ms;
+}
+
 uint64_t ph_db_message_time_us(struct ph_db *db)
 {
     const int64_t offset_us = db->engine->clock_offset_us != NULL ? db->engine->clock_offset_us(db) : 0;

@@ -173,6 +173,85 @@ static void an_idle_session_renews_its_lock(void **state)
     ph_test_node_stop(node);
 }
 
+/* Starts a node whose locks are made for that request timeout. The store's own timeout stays long. */
+static struct ph_test_node *start_with_timeout(struct ph_test_nodes *f, unsigned seconds)
+{
+    struct ph_test_node *node = ph_test_node_start(f, 0);
+    ph_leases_free(&node->mailboxes->leases);
+    node->mailboxes->leases = ph_leases_new(&node->mailboxes->node, seconds * 1000);
+    return node;
+}
+
+/* The first renewal is lost. The second starts after at most seven seconds, and takes the whole timeout. */
+static void a_lock_outlasts_a_lost_renewal_and_a_slow_one(void **state)
+{
+    static const unsigned timeouts[] = {1, 5, 15, 110};
+    for (size_t i = 0; i < sizeof timeouts / sizeof timeouts[0]; i++) {
+        struct ph_test_node *node = start_with_timeout(*state, timeouts[i]);
+        struct ph_maildrop *drop;
+        assert_int_equal(ph_test_maildrop_open(node->mailboxes, &drop), PH_OK);
+        assert_int_equal(drop->lease.lock.seconds, timeouts[i] + 10);
+        node->manual.mono_us += (7 + timeouts[i]) * UINT64_C(1000000);
+        assert_false(ph_lease_has_lapsed(&drop->lease));
+        ph_test_maildrop_quit(drop, NULL);
+        ph_test_node_stop(node);
+    }
+}
+
+struct slow_login {
+    struct ph_db *db;
+    struct ph_plan release;
+    uint64_t reads; /* of the lock's rows, after which it is released */
+    atomic_bool is_abandoned;
+    int result;
+};
+
+static void *release_late(void *ctx)
+{
+    struct slow_login *login = ctx;
+    struct ph_error err = {0};
+    while (ph_test_count(login->db, PH_STMT_MAILDROP_NODE_LIST) < login->reads && !login->is_abandoned) {
+        usleep(10000);
+    }
+    login->result = ph_db_apply(login->db, &login->release, &err);
+    return NULL;
+}
+
+/* A login reads the rows at most four times before it gives up. */
+static void a_lapsed_session_waits_for_a_competing_login_to_give_up(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_test_node *node = start_with_timeout(f, 100);
+    struct slow_login login = {.db = f->mail.store.db};
+    struct ph_node_lock rival;
+    struct ph_message_reader reader;
+    struct ph_maildrop *drop;
+    struct ph_plan plan;
+    pthread_t thread;
+    ph_test_nodes_deliver(f);
+    assert_int_equal(ph_test_maildrop_open(node->mailboxes, &drop), PH_OK);
+    node->manual.mono_us += HOUR_US;
+    assert_true(ph_lease_has_lapsed(&drop->lease));
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_node_lock_take(&rival, &f->mail.mailboxes->node, &f->inbox.id, &plan);
+    assert_int_equal(ph_db_apply(login.db, &plan, &f->err), PH_OK);
+    ph_plan_init(&login.release, &f->mail.arena);
+    ph_node_lock_release_with(&rival, &login.release);
+    login.reads = ph_test_count(login.db, PH_STMT_MAILDROP_NODE_LIST) + 6;
+
+    assert_int_equal(pthread_create(&thread, NULL, release_late, &login), 0);
+    const int result = ph_maildrop_read(drop, 0, PH_MESSAGE_WHOLE, &reader, &f->err);
+    const uint64_t reads = ph_test_count(login.db, PH_STMT_MAILDROP_NODE_LIST);
+    login.is_abandoned = true;
+    pthread_join(thread, NULL);
+    assert_int_equal(login.result, PH_OK);
+    assert_int_equal(result, PH_OK);
+    assert_true(reads > login.reads);
+    ph_message_close(&reader);
+    ph_test_maildrop_quit(drop, NULL);
+    ph_test_node_stop(node);
+}
+
 static void a_renewal_does_not_undo_a_release(void **state)
 {
     struct ph_test_nodes *f = *state;
@@ -202,20 +281,21 @@ static void note_result(void *ctx, int result)
 static void a_frozen_node_loses_its_lock_and_notices(void **state)
 {
     struct ph_test_nodes *f = *state;
-    struct ph_test_node *node = ph_test_node_start(f, 0);
+    enum { TIMEOUT_SECONDS = 1, LOCK_SECONDS = TIMEOUT_SECONDS + PH_LEASE_SPARE_SECONDS };
+    struct ph_test_node *node = start_with_timeout(f, TIMEOUT_SECONDS);
     struct ph_message_reader reader;
     struct ph_maildrop *drop;
     struct ph_maildrop *second;
     ph_test_nodes_deliver(f);
     assert_int_equal(ph_test_maildrop_open(node->mailboxes, &drop), PH_OK);
     int result = PH_EBUSY;
-    for (int i = 0; i < 3 * PH_LEASE_SECONDS && result == PH_EBUSY; i++) {
+    for (int i = 0; i < 3 * LOCK_SECONDS && result == PH_EBUSY; i++) {
         usleep(1000000);
         result = ph_test_maildrop_open(f->mail.mailboxes, &second);
     }
     assert_int_equal(result, PH_OK);
 
-    node->manual.mono_us += PH_LEASE_SECONDS * UINT64_C(1000000);
+    node->manual.mono_us += LOCK_SECONDS * UINT64_C(1000000);
     atomic_int deleted = PH_OK;
     assert_int_equal(ph_maildrop_read(drop, 0, PH_MESSAGE_WHOLE, &reader, &f->err), PH_EBUSY);
     ph_maildrop_delete(drop, (const bool[]){true}, note_result, &deleted);
@@ -692,6 +772,8 @@ int main(void)
     /* These wait for seconds, and are the same in every keyspace. */
     const struct CMUnitTest of_leases[] = {
         TEST(an_idle_session_renews_its_lock),
+        TEST(a_lock_outlasts_a_lost_renewal_and_a_slow_one),
+        TEST(a_lapsed_session_waits_for_a_competing_login_to_give_up),
         TEST(a_frozen_node_loses_its_lock_and_notices),
     };
 #undef TEST

@@ -6,6 +6,7 @@
 
 #include "base/crew.h"
 #include "base/mem.h"
+#include "db/cluster.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/cluster/backend.h"
@@ -103,7 +104,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
                                          options->clock);
     mailboxes->shares = ph_shares_cache_new();
     mailboxes->maildrop_locks = ph_maildrop_locks_new();
-    mailboxes->leases = ph_leases_new(&mailboxes->node);
+    mailboxes->leases = ph_leases_new(&mailboxes->node, ph_db_request_timeout_ms(options->db));
     mailboxes->views = ph_views_new(&mailboxes->caps, mailboxes->backend->view_state_bytes);
     mailboxes->readers = ph_crew_new(READERS, "ph-readers");
     /* After an unlogged expunge only the missing row shows that a message is gone, so rows cannot be cached. */

@@ -2,6 +2,7 @@
 """`posthouse serve` on Cassandra, by clients: any node serves any user, two nodes serve one maildrop, and a command works
 beside them. The system calls that a server may not make end it here."""
 
+import contextlib
 import json
 import poplib
 import signal
@@ -10,8 +11,9 @@ import subprocess
 import time
 
 import pytest
-from one_node import DOMAIN
+from one_node import DATACENTER, DOMAIN
 
+from support import cql_relay
 from support.account import Account
 from support.posthouse import Server
 from support.process import until
@@ -144,6 +146,33 @@ def test_a_session_that_is_cut_off_deletes_nothing_and_lets_go(nodes, user):
     other.quit()
 
 
+def another_server(nodes, **of_cassandra):
+    """Returns a third server on the keyspace, not yet started."""
+    return Server({**SETTINGS, "store": {"engine": "cassandra"}, "cassandra": nodes[0].config["cassandra"] | of_cassandra})
+
+
+def test_a_renewal_of_the_lock_does_not_wait_for_the_previous_one(nodes, user, node, session):
+    """The driver repeats a request only after half of its timeout, which is a minute here."""
+    on(nodes[0], user).deliver(SMALL)
+    with (contextlib.closing(cql_relay.CqlRelay(node, session, DATACENTER)) as relay,
+          another_server(nodes, contact_points=[f"{relay.address}:{relay.port}"]) as server):  # fmt: skip
+        held = session_on(server, user)
+        keyspace = server.config["cassandra"]["keyspace"]
+        uidl = held.uidl(1).split()[2].decode()
+        mailbox = session.execute(f"SELECT mailboxId FROM {keyspace}.imapUidTable WHERE messageId = {uidl}").one()[0]
+        relay.hold(r"INSERT INTO \w+\.maildroplock", containing=mailbox.bytes)
+        try:
+            until(lambda: relay.attempts >= 3, seconds=50)
+        finally:
+            relay.fail_held(cql_relay.unknown_error())
+        [(seconds_left,)] = session.execute(f"SELECT TTL(session) FROM {keyspace}.maildroplock WHERE mailboxId = {mailbox}")
+        assert 60 < seconds_left <= 120, "the TTL follows the request timeout, up to two minutes"
+        with pytest.raises(poplib.error_proto, match=r"\[IN-USE\]"):
+            session_on(nodes[1], user)
+        assert b"Subject: small" in held.retr(1)[1]
+        held.quit()
+
+
 @pytest.mark.long
 def test_a_server_logs_that_a_session_has_lost_its_lock(nodes, user):
     def second_session():
@@ -154,18 +183,19 @@ def test_a_server_logs_that_a_session_has_lost_its_lock(nodes, user):
             return None
 
     on(nodes[0], user).deliver(SMALL)
-    held = session_on(nodes[0], user)
-    nodes[0].process.send_signal(signal.SIGSTOP)
-    try:
-        other = until(second_session)
-    finally:
-        nodes[0].process.send_signal(signal.SIGCONT)
-    with pytest.raises(poplib.error_proto, match=r"\[SYS/TEMP\]"):
-        held.retr(1)
-    other.quit()
-    assert b"Subject: small" in held.retr(1)[1]
-    held.quit()
-    assert len(until(lambda: nodes[0].events("maildrop-lock-lost"))) == 1
+    with another_server(nodes, request_timeout_ms=10000) as server:
+        held = session_on(server, user)
+        server.process.send_signal(signal.SIGSTOP)
+        try:
+            other = until(second_session)
+        finally:
+            server.process.send_signal(signal.SIGCONT)
+        with pytest.raises(poplib.error_proto, match=r"\[SYS/TEMP\]"):
+            held.retr(1)
+        other.quit()
+        assert b"Subject: small" in held.retr(1)[1]
+        held.quit()
+        assert len(until(lambda: server.events("maildrop-lock-lost"))) == 1
 
 
 # ---- The administrator ----

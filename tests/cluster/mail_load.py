@@ -340,12 +340,10 @@ def owed_of(history):
     return is_owed
 
 
-def trouble(history, nodes, since, until=float("inf"), lost_locks=()):
+def trouble(history, nodes, since, until=float("inf")):
     """What clients of those nodes were told instead of yes, if they began in that time: a list of texts. No trouble are a
-    maildrop that is in use, and a message that is not owed. Nor is a RETR or QUIT during which its node logged a lost lock;
-    `lost_locks` has the node and time of each such line."""
+    maildrop that is in use, and a message that is not owed."""
     begun = {}
-    last_at = {}  # of each session: its next command began after that
     is_owed = owed_of(history)
     found = []
     for event in history.events:
@@ -360,13 +358,10 @@ def trouble(history, nodes, since, until=float("inf"), lost_locks=()):
             if not event["reply"].startswith("-ERR"):
                 begun.pop(event["session"], None)  # broken off in the middle, as POP3 must when the rest is not there
         elif event["what"] in ("refused", "unfetched", "quit") and event["session"] in begun:
-            has_lost_lock = event["what"] != "refused" and "[SYS/TEMP]" in event["reply"] and any(
-                node == begun[event["session"]]["node"] and last_at[event["session"]] <= at <= event["at"] for node, at in lost_locks)
-            if event.get("outcome") != ACKNOWLEDGED and "[IN-USE]" not in event["reply"] and not has_lost_lock:
+            if event.get("outcome") != ACKNOWLEDGED and "[IN-USE]" not in event["reply"]:
                 found.append(f"{event['at']:.3f} {event['session']} at {begun[event['session']]['node']}: {event['reply']}")
         elif event["what"] == "unreached" and event["node"] in nodes and since <= event["at"] <= until:
             found.append(f"{event['at']:.3f} {event['node']}: {event['reply']}")
-        last_at[event.get("session")] = event["at"]
     return found
 
 

@@ -2,7 +2,6 @@
 """A test's users and their mail, on Posthouse nodes in all datacenters: load runs, something happens to the cluster, and
 in the end everything is read and judged."""
 
-import datetime
 import itertools
 import time
 
@@ -17,7 +16,7 @@ from support.checkers import verdict
 DOMAIN = "example.org"
 USERS = 5
 CONVERGE_SECONDS = 120
-SERVICE_SECONDS = 180  # a maildrop that was open on a node that died is in use for two minutes
+SERVICE_SECONDS = 180
 SHOWN = 12  # violations of a failed test
 numbers = itertools.count(1)
 
@@ -59,18 +58,12 @@ class Scenario:
         time.sleep(seconds)
         assert not self.load.errors, self.load.errors
 
-    def assert_served(self, nodes, since, until, deliveries=10, sessions=3, lost_locks=()):
+    def assert_served(self, nodes, since, until, deliveries=10, sessions=3):
         """Clients of those nodes noticed nothing in that time, and there were some."""
-        told = mail_load.trouble(self.history, nodes, since, until, lost_locks)
+        told = mail_load.trouble(self.history, nodes, since, until)
         assert not told, f"{len(told)} clients of {nodes} were told\n" + "\n".join(told[:SHOWN] + self.reasons(nodes))
         done = mail_load.worked(self.history, nodes, since, until)
         assert done[0] >= deliveries and done[1] >= sessions, f"{done} deliveries and sessions at {nodes}"
-
-    def lost_locks(self):
-        """Returns (node, time on the history's clock) for each command that failed because its maildrop lock had lapsed."""
-        offset = time.monotonic() - time.time()
-        return [(place.name, datetime.datetime.fromisoformat(line["time"]).timestamp() + offset)
-                for place in self.places for line in place.events("maildrop-lock-lost", of_all_starts=True)]
 
     def reasons(self, nodes):
         """What the logs of those nodes say of trouble."""
@@ -133,7 +126,7 @@ class Scenario:
         return any(event["name"] not in ("none", "judgement") for event in self.history.of("fault"))
 
     def forget_dead_sessions(self):
-        """The maildrops that were open on a node that died are free after ten seconds. This frees them immediately."""
+        """The maildrops that were open on a node that died are free once their locks expire. This frees them immediately."""
         with self.cluster.session(timeout=60) as session:
             session.execute(f"TRUNCATE {self.keyspace}.maildroplock")
 

@@ -165,11 +165,8 @@ def test_everything_is_restarted_one_after_the_other(scenario, cluster):
             if place.datacenter == "dc1":
                 place.restart()
         scenario.await_service(scenario.nodes_in("dc1"), scenario.fault("all restarted"))
-    # With a cold node, a write can take longer than a maildrop lock lasts. PATIENCE extends the timeouts, but not the lock.
-    lost_locks = scenario.lost_locks()
-    print("lost locks:", lost_locks)
-    scenario.assert_served(scenario.nodes_in("dc1"), since, until, lost_locks=lost_locks)
-    scenario.assert_served(scenario.nodes_in("dc2"), since, float("inf"), lost_locks=lost_locks)
+    scenario.assert_served(scenario.nodes_in("dc1"), since, until)
+    scenario.assert_served(scenario.nodes_in("dc2"), since, float("inf"))
     scenario.judge()
 
 

@@ -6,6 +6,7 @@ The driver retries and speculates only on another node, so the relay presents th
 loopback addresses and redirects the driver's query of system.peers to a table that names the second one."""
 
 import contextlib
+import functools
 import re
 import socket
 import struct
@@ -26,6 +27,10 @@ def string(text):
 
 def write_timeout():
     return struct.pack(">I", 0x1100) + string(b"held") + struct.pack(">HII", LOCAL_QUORUM, 0, 1) + string(b"SIMPLE")
+
+
+def read_timeout():
+    return struct.pack(">I", 0x1200) + string(b"held") + struct.pack(">HIIB", LOCAL_QUORUM, 0, 1, 0)
 
 
 def unknown_error():
@@ -64,6 +69,8 @@ class CqlRelay:
         self.texts = {}  # prepared id -> CQL
         self.executed = set()  # the CQL of every statement that a client has run
         self.pattern = self.reply = self.held = None
+        self.containing = b""
+        self.fail_held = None  # a function that answers the held request with an error
         self.attempts = self.after = 0
         self.fails_all = False
         self.interruptions = []  # (pattern, function): each in turn runs before the next matching request, while all requests wait
@@ -84,17 +91,17 @@ class CqlRelay:
                 one.shutdown(socket.SHUT_RDWR)
             one.close()
 
-    def hold(self, pattern, reply=None, after=0):
+    def hold(self, pattern, reply=None, after=0, containing=b""):
         """Lets `after` requests whose CQL matches pass, and holds the next. The client gets the error `reply`, or no response.
-        A function as `reply` runs while the client waits, and returns the error."""
+        A function as `reply` runs while the client waits, and returns the error. Only requests with the bytes `containing` match."""
         with self.lock:
             self.pattern, self.reply, self.held, self.attempts = re.compile(pattern), reply, None, 0
-            self.after, self.fails_all = after, False
+            self.after, self.fails_all, self.containing = after, False, containing
 
     @contextlib.contextmanager
-    def failing(self, pattern, reply, after=0):
+    def failing(self, pattern, reply, after=0, containing=b""):
         """Lets `after` requests whose CQL matches pass, and answers all later ones with the error `reply`."""
-        self.hold(pattern, reply, after)
+        self.hold(pattern, reply, after, containing)
         self.fails_all = True
         try:
             yield
@@ -144,6 +151,8 @@ class CqlRelay:
         with self.lock:
             if not self.pattern or not any(id_ in body and self.pattern.search(text) for id_, text in self.texts.items()):
                 return False
+            if self.containing not in body:
+                return False
             self.attempts += 1
             if self.attempts <= self.after or (self.attempts > self.after + 1 and not self.fails_all):
                 return False
@@ -166,6 +175,10 @@ class CqlRelay:
                 self.executed.update(text for id_, text in self.texts.items() if id_ in body)
 
     def forward_requests(self, client, upstream, preparing, sending):
+        def fail(version, stream, error):
+            with sending:
+                client.sendall(frame(version | 0x80, stream, ERROR, error))
+
         for version, flags, stream, opcode, body in frames(client):
             self.record(opcode, body)
             if opcode == PREPARE:
@@ -180,9 +193,9 @@ class CqlRelay:
                 self.await_turn()
                 upstream.sendall(request)
             elif self.reply:
-                error = self.reply() if callable(self.reply) else self.reply
-                with sending:
-                    client.sendall(frame(version | 0x80, stream, ERROR, error))
+                fail(version, stream, self.reply() if callable(self.reply) else self.reply)
+            else:
+                self.fail_held = functools.partial(fail, version, stream)
         upstream.shutdown(socket.SHUT_RDWR)
 
     def forward_responses(self, client, upstream, preparing, sending):

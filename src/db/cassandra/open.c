@@ -226,6 +226,7 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     }
     struct ph_cassandra *engine = ph_zalloc(sizeof *engine);
     engine->db.clock = options->clock;
+    engine->db.request_timeout_ms = driver.request_timeout_ms;
     engine->log = options->log;
     engine->session = session;
     engine->keyspace = options->keyspace;
