@@ -135,7 +135,7 @@ static int find_place(struct ph_long_walk *walk, struct ph_error *err)
 
 /* ---- The passes ---- */
 
-static bool is_transient(int result)
+bool ph_long_walk_is_transient(int result)
 {
     return result == PH_EUNAVAILABLE || result == PH_EBUSY || result == PH_EUNKNOWN_OUTCOME;
 }
@@ -151,7 +151,7 @@ int ph_long_walk_retry(struct ph_long_walk *walk, int (*run)(void *ctx, struct p
         ph_long_walk_begin(walk);
         int result = run(walk->ctx, err);
         uint64_t now_ms = ph_mono_ms(walk->clock);
-        if (!is_transient(result)) {
+        if (!ph_long_walk_is_transient(result)) {
             return result;
         }
         if (trouble_ms == 0 || walk->position != from || walk->headway != headway) {

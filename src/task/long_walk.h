@@ -71,6 +71,8 @@ int ph_long_walk_read_checkpoint(struct ph_long_walk *walk, struct ph_arena *are
 /* Saves POSITION in the current pass as the checkpoint; NULL deletes it. Does nothing in a dry run. */
 int ph_long_walk_write_checkpoint(struct ph_long_walk *walk, const struct ph_bytes *position,
                                   struct ph_error *err) PH_MUST_USE;
+/* Reports whether RESULT is a failure that a retry may cure. */
+bool ph_long_walk_is_transient(int result);
 /* Calls RUN, and again after a transient failure. Gives up after a minute without a change of `position` or `headway`. */
 int ph_long_walk_retry(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_error *err),
                        struct ph_error *err) PH_MUST_USE;

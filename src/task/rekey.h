@@ -16,6 +16,9 @@ struct ph_rekey_counts {
     double part;       /* of the mailboxes, then of the messages: how much is done, from 0 to 1 */
     bool is_second;    /* at the messages */
     bool was_resumed;
+    uint64_t postponed;            /* mailboxes or messages that had a temporary error and will be retried */
+    struct ph_uuid failed_mailbox; /* of the last such error */
+    struct ph_error failure;
 };
 
 struct ph_rekey_options {
@@ -26,7 +29,7 @@ struct ph_rekey_options {
     void *ctx;
 };
 
-/* Blocking. PH_OK: no row has such a key any more. */
+/* Blocking. PH_OK: no row has such a key any more. A temporary error ends it only after Cassandra has not responded for a minute. */
 int ph_rekey_run(const struct ph_rekey_options *options, struct ph_rekey_counts *out_counts,
                  struct ph_error *err) PH_MUST_USE;
 

@@ -129,8 +129,8 @@ class Moving:
 def moving(make_keyspace):
     made = []
 
-    def make(profile):
-        made.append(Moving(make_keyspace(profile=profile)))
+    def make(profile, **sections):
+        made.append(Moving(make_keyspace(profile=profile) | sections))
         return made[-1]
 
     yield make
@@ -492,16 +492,13 @@ def test_the_way_to_lwt_shows_progress_after_one_mailbox_has_failed(moving, node
     one = moving("deferred")
     for name in ("first", "second"):
         new_account(one.server, name).deliver(*map(message, range(100)))
-    one.server.stop()
-    with contextlib.closing(cql_relay.CqlRelay(node, session, DATACENTER)) as relay:
+    with relayed_to_lwt(one, node, session) as relay:
 
         def fail():
             relay.per_second = 10
             return cql_relay.unknown_error()
 
         relay.hold(r"FROM \w+\.messageIdTable WHERE mailboxId = \S+ AND uid > \S+ AND uid <=", fail)
-        one.server.config["cassandra"]["contact_points"] = [f"{relay.address}:{relay.port}"]
-        one.configure("lwt")
         with subprocess.Popen(one.command("lwt"), stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
             counts = (int(count) for line in process.stderr for count in re.findall(rb"(\d+) messages changed", line))
             first = next(filter(None, counts), None)
@@ -509,6 +506,54 @@ def test_the_way_to_lwt_shows_progress_after_one_mailbox_has_failed(moving, node
             output, errors = process.communicate(timeout=300)
         assert relay.held and 0 < first < 100
         assert process.returncode == 0 and b"200 messages in 2 mailboxes" in output, errors
+
+
+@contextlib.contextmanager
+def relayed_to_lwt(one, node, session):
+    """Stops the server, and configures profile lwt and a relay, which it yields."""
+    one.server.stop()
+    with contextlib.closing(cql_relay.CqlRelay(node, session, DATACENTER)) as relay:
+        one.server.config["cassandra"]["contact_points"] = [f"{relay.address}:{relay.port}"]
+        one.configure("lwt")
+        yield relay
+
+
+def test_the_way_to_lwt_postpones_a_contended_mailbox(moving, node, session):
+    """The counter of the first mailbox times out. There are more mailboxes than the 64 that are converted together."""
+    count = 66
+    one = moving("deferred", smtp={"subaddress_folders": True})
+    with imap(new_account(one.server, "contended")) as client:
+        for number in range(count):
+            client.command(b"CREATE folder%d" % number)
+            # The conversion would wait a minute for the rows of an APPEND.
+            Account(one.server, f"contended+folder{number}@{DOMAIN}", PASSWORD).deliver(message(number))
+    first = session.execute(f"SELECT mailboxId FROM {one.keyspace}.messageIdTable WHERE uid >= {OLD_KEYS} LIMIT 1 ALLOW FILTERING").one()[0]
+    with relayed_to_lwt(one, node, session) as relay, contextlib.ExitStack() as stack:
+        with relay.failing(r"SELECT nextModseq FROM", cql_relay.read_timeout(), containing=first.bytes):
+            process = stack.enter_context(subprocess.Popen(one.command("lwt"), stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+            stack.callback(process.kill)
+            assert any(b"%d mailboxes, " % (count - 1) in line for line in process.stderr), "the others were not converted"
+            assert process.stderr.readline().startswith(b"1 postponed, to be retried; last error, in mailbox %s: " % str(first).encode())
+            assert old_keys(session, one.keyspace) == (1, 1)
+            assert process.poll() is None and "rekey" in settings(session, one.keyspace)
+            checkpoint = session.execute(f"SELECT * FROM {one.keyspace}.taskprogress WHERE name = 'rekey'").one()
+            assert checkpoint is None, "a resumed run would skip the mailbox"
+        output, errors = process.communicate(timeout=300)
+    assert process.returncode == 0 and b"%d messages in %d mailboxes" % (count, count) in output, errors
+    assert old_keys(session, one.keyspace) == (0, 0)
+
+
+@pytest.mark.parametrize("scan", [r"SELECT DISTINCT token\(mailboxId\), mailboxId FROM",
+                                  r"SELECT token\(messageId\), messageId, mailboxId, uid,"], ids=["mailboxes", "messages"])  # fmt: skip
+def test_the_way_to_lwt_slices_a_scan_that_times_out(moving, node, session, scan):
+    """A scan of all tokens times out, as it does on a slow node among many tombstones."""
+    one = moving("deferred")
+    new_account(one.server, "sliced").deliver(*map(message, range(3)))
+    all_tokens = struct.pack(">iqiq", 8, -2**63, 8, 2**63 - 1)
+    with relayed_to_lwt(one, node, session) as relay, relay.failing(scan, cql_relay.read_timeout(), containing=all_tokens):
+        ended = one.server.cli("schema", "upgrade", "--profile", "lwt", timeout=300)
+    assert relay.held and b"3 messages in 1 mailbox" in ended.stdout
+    assert old_keys(session, one.keyspace) == (0, 0)
 
 
 def test_random_uids_become_real_ones(moving, session):

@@ -86,7 +86,6 @@ class Crowd:
         self.errors = []  # that no failure excuses
         self.readers = {}  # place -> the session that lasts there
         self.is_over = threading.Event()
-        self.slowdown = 1  # multiplies the clients' pauses
         works = (self.deliver, 0.1), (self.look, 0.1), (self.watch, 0.3), (self.change, 0.3), (self.fetch, 1), (self.append, 0.6), (self.transfer, 0.4)
         self.threads = [threading.Thread(target=self.go_on, args=(place, *work), daemon=True) for place in places for work in works]
 
@@ -106,7 +105,7 @@ class Crowd:
             self.readers.popitem()[1].client.close()
 
     def go_on(self, place, work, pause):
-        while not self.is_over.wait(random.uniform(0, 2 * pause * self.slowdown)):
+        while not self.is_over.wait(random.uniform(0, 2 * pause)):
             try:
                 work(place)
             except TROUBLE as trouble:

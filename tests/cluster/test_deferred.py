@@ -179,43 +179,6 @@ def judge(crowd, places, since=None, until=None):
         assert told == [], (told[:5], logs)
 
 
-def go_over(crowd, places, profile):
-    """The command is refused until all have reloaded, and those that were killed before no longer count."""
-    for place in places:
-        place.config["cassandra"]["profile"] = profile
-        place.write_config()
-        place.reload()
-    deadline = time.monotonic() + 2 * REST_SECONDS
-    while (ended := places[0].cli("schema", "upgrade", "--profile", profile, check=False, timeout=1800)).returncode != 0:
-        if b"messages changed" in ended.stderr and re.search(rb"timed out|timeout|time out", ended.stderr):
-            # The clients ask more of one mailbox than profile lwt can do on this machine. The next run resumes the conversion.
-            crowd.slowdown *= 8
-            assert crowd.slowdown <= 64, ended.stderr
-            continue
-        assert b"must first stop or reload" in ended.stderr and time.monotonic() < deadline, ended.stderr
-        time.sleep(1)
-    await_same(lambda place: [line["profile"] for line in place.events("serving-again")][-1:], places, [profile])
-
-
-def served_again(place):
-    """When it did the last two times, by the monotonic clock."""
-    ahead = time.time() - time.monotonic()
-    return [datetime.datetime.fromisoformat(line["time"]).timestamp() - ahead for line in place.events("serving-again")[-2:]]
-
-
-@pytest.mark.long
-def test_the_profile_changes_under_load(crowd, places):
-    """Runs first. The other tests leave more than 16,000 messages, and six nodes on two cores convert fewer than 20 a second."""
-    with crowd:
-        for profile in ("lwt", "deferred"):
-            time.sleep(SECONDS / 2)
-            go_over(crowd, places, profile)
-        time.sleep(SECONDS / 2)
-    lwt = {place.name: served_again(place) for place in places}
-    crowd.looks[:] = [dataclasses.replace(look, is_of_lwt=lwt[look.node][0] < look.ended < lwt[look.node][1]) for look in crowd.looks]
-    judge(crowd, places)
-
-
 def test_all_look_at_once(crowd, places):
     def take(route, place):
         """Whether the datacenter has completed a transfer on this route. Tries one if it has not."""
@@ -679,6 +642,40 @@ def fail_for_a_while(chance, places, cluster):
         cluster.pause(node)
         time.sleep(chance.uniform(0, 4))
         cluster.resume(node)
+
+
+def go_over(places, profile):
+    """The command is refused until all have reloaded, and those that were killed before no longer count."""
+    for place in places:
+        place.config["cassandra"]["profile"] = profile
+        place.write_config()
+        place.reload()
+    deadline = time.monotonic() + 2 * REST_SECONDS
+    while (ended := places[0].cli("schema", "upgrade", "--profile", profile, check=False, timeout=1800)).returncode != 0:
+        assert b"must first stop or reload" in ended.stderr and time.monotonic() < deadline, ended.stderr
+        time.sleep(1)
+    await_same(lambda place: [line["profile"] for line in place.events("serving-again")][-1:], places, [profile])
+
+
+def served_again(place):
+    """When it did the last two times, by the monotonic clock."""
+    ahead = time.time() - time.monotonic()
+    return [datetime.datetime.fromisoformat(line["time"]).timestamp() - ahead for line in place.events("serving-again")[-2:]]
+
+
+@pytest.mark.long
+def test_the_profile_changes_under_load(crowd, places):
+    """The earlier tests leave more than 16,000 messages, which take too long to convert. Removing them leaves their tombstones."""
+    for user in set(places[0].cli("user", "list", DOMAIN).stdout.decode().split()) - {crowd.user}:
+        places[0].cli("user", "remove", user, "--yes", timeout=600)
+    with crowd:
+        for profile in ("lwt", "deferred"):
+            time.sleep(SECONDS / 2)
+            go_over(places, profile)
+        time.sleep(SECONDS / 2)
+    lwt = {place.name: served_again(place) for place in places}
+    crowd.looks[:] = [dataclasses.replace(look, is_of_lwt=lwt[look.node][0] < look.ended < lwt[look.node][1]) for look in crowd.looks]
+    judge(crowd, places)
 
 
 @pytest.mark.long

@@ -86,6 +86,12 @@ static int say_progress(const struct ph_rekey_counts *counts, void *ctx, struct 
         fprintf(stderr, "%s: %.1f %%, %" PRIu64 " mailboxes, %" PRIu64 " messages changed\n",
                 counts->is_second ? "second pass" : "mailboxes", counts->part * 100, counts->mailboxes,
                 counts->messages);
+        if (counts->postponed > 0) {
+            char mailbox[PH_UUID_TEXT_LEN + 1];
+            ph_uuid_format(&counts->failed_mailbox, mailbox);
+            fprintf(stderr, "%" PRIu64 " postponed, to be retried; last error, in mailbox %s: %s\n",
+                    counts->postponed, mailbox, counts->failure.text);
+        }
     }
     return PH_OK;
 }

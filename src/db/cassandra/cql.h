@@ -46,6 +46,7 @@
     X(READ, "a read; several reads run in sequence")                                                        \
     X(READ_WHOLE, "a read that skips rows whose last column is null (remnants of a late update)")           \
     X(READ_PATIENT, "a read that no client waits for: its range is sliced after a timeout too")             \
+    X(READ_WHOLE_PATIENT, "both READ_WHOLE and READ_PATIENT")                                               \
     X(READ_PAGE, "like READ_WHOLE, for a caller that reads a few hundred rows")                             \
     X(READ_AFTER, "a read that is skipped if ?1 is empty")                                                  \
     X(READ_DOMAIN, "a read of names that skips those outside the domain given as the last parameter")       \

@@ -430,6 +430,7 @@ bool ph_cassandra_row_counts(const struct ph_cassandra_statement *statement,
     struct ph_bytes name;
     switch (statement->info->role) {
     case PH_CQL_ROLE_READ_WHOLE:
+    case PH_CQL_ROLE_READ_WHOLE_PATIENT:
     case PH_CQL_ROLE_READ_PAGE:
         cell = ph_cassandra_answer_cell(statement, answer, row, statement->ready.column_count - 1);
         return cell.ptr != NULL;

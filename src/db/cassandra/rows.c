@@ -146,11 +146,17 @@ static void on_page(struct ph_cassandra_request *request, int result, struct ph_
     leave_round(round);
 }
 
+static bool is_patient(const struct ph_cassandra_statement *statement)
+{
+    const enum ph_cql_role role = statement->info->role;
+    return role == PH_CQL_ROLE_READ_PATIENT || role == PH_CQL_ROLE_READ_WHOLE_PATIENT;
+}
+
 static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_statement *statement,
                const uint8_t *paging, size_t paging_len, bool is_admitted, struct ph_error *err)
 {
     const bool is_walk = statement->key_param < 0;
-    if (rows->sliced_us > SLICED_MAX_US && !is_walk && statement->info->role != PH_CQL_ROLE_READ_PATIENT) {
+    if (rows->sliced_us > SLICED_MAX_US && !is_walk && !is_patient(statement)) {
         return ph_fail(err, PH_EUNAVAILABLE, "%s: too many tombstones to read in time",
                        statement->info->name);
     }
@@ -170,7 +176,7 @@ static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_stateme
     request->is_admitted = is_admitted;
     request->is_bulk = ph_db_is_bulk();
     /* The timeout of a patient read says that its slice is too large. */
-    request->may_repeat = statement->info->role != PH_CQL_ROLE_READ_PATIENT;
+    request->may_repeat = !is_patient(statement);
     request->paging = ph_arena_bytes(&request->arena, ph_bytes_of(paging, paging_len));
     rows->coming_statement = statement;
     rows->has_coming = true;
@@ -251,8 +257,7 @@ static bool answers_for_one_key(struct ph_cassandra_rows *rows)
 /* Whether the slice was too much for Cassandra, and is a smaller one now. A client's time is over with the first timeout. */
 static bool narrow(struct ph_cassandra_rows *rows)
 {
-    if (was_answered(rows, PH_CQL_TIMEOUT) &&
-        rows->coming_statement->info->role == PH_CQL_ROLE_READ_PATIENT) {
+    if (was_answered(rows, PH_CQL_TIMEOUT) && is_patient(rows->coming_statement)) {
         return ph_slices_narrow(&rows->slices) && answers_for_one_key(rows);
     }
     return was_answered(rows, PH_CQL_TOMBSTONES) && ph_slices_narrow(&rows->slices);
