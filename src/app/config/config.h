@@ -18,7 +18,7 @@
  * default_of (config_check.c), and list it in docs/templates/configuration.md. All other code reads the key, never the
  * level, so that an administrator can set either behavior at any level.
  */
-enum { PH_CONFIG_LEVEL_NEWEST = 3 };
+enum { PH_CONFIG_LEVEL_NEWEST = 4 };
 
 #define PH_CLI_DEFAULT_CONFIG "/etc/posthouse/posthouse.yaml"
 
