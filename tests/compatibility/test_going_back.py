@@ -16,12 +16,13 @@ from scenario import ALICE, PASSWORD, message
 from support.account import Account
 from support.mirror import relaying
 from support.posthouse import BINARY, ROOT
-from support.releases import FIRST, RELEASES, SECOND, THIRD, release_binary
+from support.releases import FIRST, FOURTH, RELEASES, SECOND, THIRD, release_binary
 
 pytestmark = pytest.mark.long
 
 ATTACHMENT = base64.encodebytes(random.Random(1).randbytes(30_000)).replace(b"\n", b"\r\n")
 BEFORE, AFTER = message("before", ATTACHMENT), message("after", ATTACHMENT)
+BEFORE_0_3_0 = RELEASES[:RELEASES.index(FOURTH)]
 builds_of_0_1_0 = pytest.mark.parametrize("release", [FIRST, SECOND], indirect=True)
 
 
@@ -120,7 +121,7 @@ def test_queued_mail_locks_out_only_the_first_release_and_only_until_it_is_gone(
     Account(switch(server, old_binary).start(), ALICE, PASSWORD).assert_holds(BEFORE)
 
 
-def test_finalizing_locks_out_the_first_release_a_hold_0_1_0_and_a_lockdown_all(release, server, old_binary):
+def test_finalizing_locks_out_the_first_release_a_hold_0_1_0_and_a_lockdown_0_2_0(release, server, old_binary):
     switch(server, BINARY).cli("schema", "finalize")
     server.deliver(AFTER, ALICE)
     if release == FIRST:
@@ -133,11 +134,14 @@ def test_finalizing_locks_out_the_first_release_a_hold_0_1_0_and_a_lockdown_all(
     else:
         assert [hold["name"] for hold in features.ask(switch(server, old_binary), "hold", "list")] == [ALICE]
     switch(server, BINARY).cli("user", "lockdown", ALICE)
-    assert_refused(server, old_binary, 10)
+    if release in BEFORE_0_3_0:
+        assert_refused(server, old_binary, 10)
+    else:
+        assert features.ask(switch(server, old_binary), "user", "show", ALICE)["suspended"]
 
 
 @pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
-def test_a_new_store_opens_from_the_second_release_on_and_an_encrypted_one_in_none(release, old_binary, is_encrypted, tmp_path):
+def test_a_new_store_opens_from_the_second_release_on_and_an_encrypted_one_from_0_3_0_on(release, old_binary, is_encrypted, tmp_path):
     key = tmp_path / "key"
     key.touch(0o600)
     key.write_text("5a" * 32)
@@ -149,7 +153,7 @@ def test_a_new_store_opens_from_the_second_release_on_and_an_encrypted_one_in_no
             server.config.pop("store", None)
         server.config["auth"] = {"plaintext_networks": ["127.0.0.0/8"]}
         switch(server, old_binary).write_config()
-        if release == FIRST or is_encrypted:
+        if release == FIRST or (is_encrypted and release in BEFORE_0_3_0):
             assert_refused(server, old_binary, 11 if is_encrypted else 7)
         else:
             Account(server.start(), ALICE, PASSWORD).assert_holds(AFTER)

@@ -9,6 +9,7 @@ import time
 
 import pytest
 import stores
+from records import Kind
 from scenario import ALICE, PASSWORD, connect_jmap, message
 from support.account import Account
 from support.imap import Client
@@ -113,6 +114,14 @@ class Inbox:
             await_value(lambda: read_imap(server), self.is_read)
 
 
+def check_the_feed(writer, reader):
+    """A running server learns of another's rules only from the change feed."""
+    writer.cli("sender", "block", "pest.example")
+    await_value(lambda: Kind(reader).reply_to("any@pest.example", ALICE), 550)
+    writer.cli("sender", "remove", "pest.example")
+    await_value(lambda: Kind(reader).reply_to("any@pest.example", ALICE), 250)
+
+
 def assert_locked_out(old):
     for command in (["serve"], ["user", "list"], ["schema", "upgrade"]):
         refused = old.cli(*command, check=False)
@@ -166,11 +175,18 @@ def test_a_rolling_upgrade_from_a_later_release(later_release, later_binary, cas
         old.user_add(ALICE, PASSWORD)
         inbox.change(old, "before")
 
-        assert b"no table deletions" in new.cli("schema", "check", check=False, timeout=300).stdout
+        if later_release in (SECOND, THIRD):
+            assert b"no table deletions" in new.cli("schema", "check", check=False, timeout=300).stdout
+        else:
+            new.cli("schema", "check", timeout=300)
         new.start()
         for name, server in (("new", new), ("old", old), ("new-again", new)):
             inbox.change(server, name)
             inbox.check(old, new)
+
+        if later_release not in (SECOND, THIRD):
+            check_the_feed(old, new)
+            check_the_feed(new, old)
 
         new.stop()
         inbox.change(old.restart(), "gone-back")

@@ -9,9 +9,14 @@ import subprocess
 from support.posthouse import ROOT
 
 # name: (commit, the version that it reports), oldest first
-HISTORY = {"65c5c32": ("65c5c32", "0.1.0"), "c0b48e1": ("c0b48e1", "0.1.0"), "0.2.0": ("91730eb5", "0.2.0")}
+HISTORY = {
+    "65c5c32": ("65c5c32", "0.1.0"),
+    "c0b48e1": ("c0b48e1", "0.1.0"),
+    "0.2.0": ("91730eb5", "0.2.0"),
+    "0.3.0": ("95d5ebdf", "0.3.0"),
+}
 RELEASES = tuple(HISTORY)
-FIRST, SECOND, THIRD = RELEASES[:3]
+FIRST, SECOND, THIRD, FOURTH = RELEASES[:4]
 
 
 def release_commit(release: str) -> str:
