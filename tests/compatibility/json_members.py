@@ -10,7 +10,7 @@ import records
 import stores
 from features import DAVE
 from interface import request
-from records import DOMAIN, Activity, Holds, Policy, Roles, SecondFactors, SenderRules, SendingRights
+from records import DOMAIN, Activity, Authors, Deputies, Holds, Policy, Roles, SecondFactors, SenderRules, SendingRights
 from scenario import ALICE, BOB, message
 
 USERS = [ALICE, DAVE, Holds.HELD, Policy.FORWARDER, Policy.JOURNAL, Roles.HELPDESK, Roles.CUSTOMER, SecondFactors.OIDC, SenderRules.PICKY,
@@ -29,6 +29,13 @@ COMMANDS = f"""
     restore BACKUP --user {ALICE} --dry-run; retention set {ALICE} 30 --dry-run
     token create new; app-password create {ALICE} new; dkim generate {DOMAIN} --algorithm ed25519; hold add {BOB} --reason new
     support grant {Roles.CUSTOMER} --to {Roles.HELPDESK} --reason new
+"""
+# The commands of 0.3.0. They need its records.
+LATER_COMMANDS = f"""
+    deputy list; destination list; clock show; domain show acme.example; user show {Deputies.OWNER}; user show {Deputies.WRITER}
+    user show {Authors.USER}; user show {Authors.BY_CUSTOMER}; user list --largest 3; message list {ALICE} --long
+    domain set authors.example --customer acme --dry-run --force; domain rename authors.example renamed.example --dry-run
+    user rename {Deputies.OWNER} renamed@{DOMAIN} --dry-run; user invite {ALICE}
 """
 ROUTES = f"""
     /domains/tenant.example/details /domainDetails /domains/example.org/dkim /users /userDetails /users/{Roles.CUSTOMER}/support
@@ -56,7 +63,7 @@ def members(value, path):
             yield from members(item, f"{path}[]")
 
 
-def answers(server, backup):
+def answers(server, backup, commands):
     server.deliver(message("now"), ALICE)
     token = features.ask(server, "token", "create", "all", "--scope", "all")["token"]
     for route in ROUTES.split():
@@ -65,14 +72,17 @@ def answers(server, backup):
         yield f"GET {route}", json.loads(content)
     for user in USERS:
         yield "user show", features.ask(server, "user", "show", user)
-    for command in filter(None, map(str.strip, COMMANDS.replace("\n", ";").split(";"))):
+    for command in filter(None, map(str.strip, commands.replace("\n", ";").split(";"))):
         yield command, features.ask(server, *(backup if word == "BACKUP" else word for word in shlex.split(command)))
 
 
 def describe(recorded, binary):
     """Runs BINARY on a copy of the SQLite store in the folder RECORDED, at the time of its recording."""
+    recording = stores.read_recording(recorded)
+    commands = COMMANDS + (LATER_COMMANDS if "Deputies" in recording["records"] else "")
     with features.refusing_relay() as relay:
         settings = features.settings(relay) | records.settings() | {"sandbox": {"directories": [str(recorded / "backup")]}}
         with contextlib.closing(stores.server_on_copy(recorded, None, settings, binary)) as server:
-            stores.set_clock(server, stores.read_recording(recorded)["time"])
-            return sorted({one for name, answer in answers(server.start(), recorded / "backup") for one in members(answer, f"{name} $")})
+            stores.set_clock(server, recording["time"])
+            found = answers(server.start(), recorded / "backup", commands)
+            return sorted({one for name, answer in found for one in members(answer, f"{name} $")})

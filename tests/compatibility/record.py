@@ -4,7 +4,7 @@
 
     tests/compatibility/record.py NAME
 
-NAME is a release in tests/support/releases.py, from 0.2.0 on. Its binary writes new stores, and upgrades the SQLite store of
+NAME is the newest release in tests/support/releases.py. Its binary writes new stores, and upgrades the SQLite store of
 the release before it. Needs slapd.
 """
 
@@ -19,6 +19,8 @@ import tempfile
 
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 
+import change_feed
+import deletion
 import features
 import interface
 import json_members
@@ -52,8 +54,8 @@ def record_mirror(server: Server, token: str, directory: pathlib.Path) -> None:
         copy_data(mirror, directory / "mirror")
 
 
-def fill(server: Server, before: dict, backup: str | None, directory: pathlib.Path) -> None:
-    """Adds what the store lacks, and saves what clients see. BEFORE is the recording of an upgraded store, or empty."""
+def fill(server: Server, before: dict, backup: str | None, directory: pathlib.Path) -> dict:
+    """Adds what the store lacks, and returns what clients see. BEFORE is the recording of an upgraded store, or empty."""
     recording = {"tokens": before.get("tokens") or scenario.populate(server)}
     if backup:
         server.cli("backup", backup, timeout=300)
@@ -61,6 +63,10 @@ def fill(server: Server, before: dict, backup: str | None, directory: pathlib.Pa
         server.cli("key", "rotate", directory / "second.key")
     recording["features"] = before.get("features") or features.populate(server)
     recording["records"] = records.populate(server, before.get("records", {}))
+    if "cassandra" in server.config:
+        change_feed.add_account(server)
+    if deletion.is_possible(server):
+        deletion.add_account(server)
     if directory.name in stores.MIRRORED:
         recording["tokens"]["mirror"] = features.ask(server, "token", "create", "standby", "--scope", "mirror", "--days", 0)["token"]
     snapshot.take(server)  # the first read has side effects, such as assigning UIDs
@@ -71,7 +77,21 @@ def fill(server: Server, before: dict, backup: str | None, directory: pathlib.Pa
     if backup:
         server.cli("backup", backup, "--incremental", timeout=300)
         shutil.copytree(backup, directory / "backup")
-    write_json(directory / "expected.json", recording | {"time": stores.time_of(server)})
+    return recording
+
+
+def record_keyspace(first: Server, cassandra: stores.Cassandra, started_us: int, directory: pathlib.Path) -> dict:
+    """Dumps the keyspace of the server FIRST, which has stopped. Returns what the checks of its deletion and its feed need."""
+    keyspace = first.config["cassandra"]["keyspace"]
+    settings = {section: first.config[section] for section in ("store", "cassandra", "auth")}
+    # The first running server by name checks the site for problems. This one is killed, so it must come after that of a test.
+    with contextlib.closing(stores.make_server(settings | {"hostname": "second.example.org"}, first.binary)) as second:
+        recording = {"deletion": deletion.record(second)} if deletion.is_possible(second) else {}
+        dumped = keyspace_dump.dump(cassandra.session, keyspace, started_us)
+        recording["feed"] = change_feed.record(second, cassandra.session, dumped)
+    write_json(directory / "keyspace.json", dumped)
+    cassandra.session.execute(f"DROP KEYSPACE {keyspace}")
+    return recording
 
 
 def record_store(server: Server, before: dict, cassandra: stores.Cassandra | None, directory: pathlib.Path) -> None:
@@ -82,14 +102,13 @@ def record_store(server: Server, before: dict, cassandra: stores.Cassandra | Non
         server.config["jmap"] = {"push": "any", "push_ca_file": str(server.authority.certificate)}
         stores.add_listeners(server, "implicit", "admin")
         with server:
-            fill(server, before, backup if not is_keyspace or directory.name in stores.MIRRORED else None, directory)
+            recording = fill(server, before, backup if not is_keyspace or directory.name in stores.MIRRORED else None, directory)
             if not is_keyspace:
                 server.kill9()
                 copy_data(server, directory / "data")
     if is_keyspace:
-        keyspace = server.config["cassandra"]["keyspace"]
-        write_json(directory / "keyspace.json", keyspace_dump.dump(cassandra.session, keyspace, started_us))
-        cassandra.session.execute(f"DROP KEYSPACE {keyspace}")
+        recording |= record_keyspace(server, cassandra, started_us, directory)
+    write_json(directory / "expected.json", recording | {"time": stores.time_of(server)})
 
 
 def record_new(binary: pathlib.Path, settings: dict, cassandra: stores.Cassandra | None, directory: pathlib.Path) -> None:
@@ -128,7 +147,7 @@ def without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("name", choices=releases.RELEASES[releases.RELEASES.index(releases.THIRD):])
+    parser.add_argument("name", choices=releases.RELEASES[-1:])
     name = parser.parse_args().name
     previous = releases.RELEASES[releases.RELEASES.index(name) - 1]
     target = stores.RELEASES / name

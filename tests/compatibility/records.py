@@ -7,18 +7,21 @@ A recording names the classes that it has, so adding a class needs no new record
 """
 
 import base64
+import contextlib
 import hashlib
 import json
 import shlex
 import smtplib
+import time
 
 import stores
 from scenario import PASSWORD, connect_jmap, message
-from support import push_service
+from support import digests, problems, push_service
 from support.account import Account
+from support.dns import NameServer
 from support.logins import DENIED, OK, with_password, with_token
 from support.process import until
-from support.self_service import Page
+from support.self_service import Page, invitation_of
 from support.sign_in import Console, totp
 from support.site import subject_of
 
@@ -43,8 +46,9 @@ def addresses(names):
 class Kind:
     is_possible_with_james = True
 
-    def __init__(self, server, provider=None):
-        self.server, self.provider = server, provider
+    def __init__(self, server, provider=None, is_from_keyspace=False):
+        """IS_FROM_KEYSPACE: the store is a keyspace's backup, restored into SQLite."""
+        self.server, self.provider, self.is_from_keyspace = server, provider, is_from_keyspace
 
     def can_be_recorded(self):
         return self.is_possible_with_james or not stores.is_shared_with_james(self.server)
@@ -485,6 +489,204 @@ class PushSubscription(Kind):
         assert self.run(f"user show {self.USER}")["push"] == []
 
 
+# ---- From 0.3.0 on ----
+
+
+class Customers(Kind):
+    """Two domains of one customer, with its isolation, user limit and administrator."""
+
+    FIRST, SECOND, STRANGE = "ann@acme.example", "amy@acme-two.example", f"not-acme@{DOMAIN}"
+
+    def record(self):
+        for name in ("acme.example", "acme-two.example"):
+            self.run(f"domain add {name}", f"domain set {name} --customer acme")
+        self.add(self.FIRST, self.SECOND, self.STRANGE)
+        self.run("domain set acme.example --isolation on --user-limit 3",
+                 f"admin add {self.FIRST} --role administrator --domain acme.example")  # fmt: skip
+
+    def check_later(self, _):
+        console = Console(self.server).sign_in(self.FIRST)
+        assert {row["username"] for row in console.call("GET", "/users")} == {self.FIRST, self.SECOND}
+        self.run(f"send-as grant {self.FIRST} {self.SECOND}")
+        assert "isolated" in self.refusal(f"send-as grant {self.SECOND} {self.STRANGE}")
+        self.add("third@acme.example")
+        assert "limit" in self.refusal("user add fourth@acme-two.example --password-stdin", PASSWORD.encode())
+
+
+class DomainGroup(Kind):
+    """A group whose members are all users of its domain."""
+
+    is_possible_with_james = False
+    GROUP, EARLIER, LATER = (f"{name}@group.example" for name in ("everyone", "earlier", "later"))
+
+    def record(self):
+        self.server.domain_add("group.example")
+        self.add(self.EARLIER)
+        self.run(f"alias add {self.GROUP} @group.example --type group")
+
+    def check_later(self, _):
+        self.add(self.LATER)
+        assert self.outcomes(STRANGER, self.GROUP) == [f"stored {user} INBOX" for user in (self.EARLIER, self.LATER)]
+
+
+class Authors(Kind):
+    """A sender rule of the site, of a customer and of a user, and a suspension by the site and by a customer."""
+
+    USER, BY_SITE, BY_CUSTOMER = (f"{name}@authors.example" for name in ("user", "by-site", "by-customer"))
+
+    def record(self):
+        self.server.domain_add("authors.example")
+        self.add(self.USER, self.BY_SITE, self.BY_CUSTOMER)
+        token = self.run("token create authors --scope all --domain authors.example --days 0")["token"]
+        self.run(f"sender block site.example --user {self.USER}", f"user suspend {self.BY_SITE}")
+        customer = Console(self.server, token)
+        customer.call("PUT", f"/policy/senders/customer.example?user={self.USER}", {"action": "block"})
+        customer.call("PUT", f"/users/{self.BY_CUSTOMER}/suspended")
+        Page(self.server).sign_in(self.USER).call("POST", "senders", {"pattern": "user.example", "block": True})
+        return token
+
+    def check_later(self, token):
+        authors = ("site", "customer", "user")
+        page, customer = Page(self.server).sign_in(self.USER), Console(self.server, token)
+        assert {rule["pattern"]: rule["author"] for rule in page.call("GET", "senders")["rules"]} == {
+            f"{author}.example": author for author in authors}
+        assert [page.send("POST", "senders/remove", {"pattern": f"{author}.example"})[0] for author in authors] == [403, 403, 200]
+        assert customer.status("DELETE", f"/policy/senders/site.example?user={self.USER}") == 403
+        customer.call("DELETE", f"/policy/senders/customer.example?user={self.USER}")
+        assert [self.reply_to(f"any@{author}.example", self.USER) for author in authors] == [550, 250, 250]
+        assert customer.status("DELETE", f"/users/{self.BY_SITE}/suspended") == 403
+        customer.call("DELETE", f"/users/{self.BY_CUSTOMER}/suspended")
+        assert [self.login(user) for user in (self.BY_SITE, self.BY_CUSTOMER)] == [DENIED, OK]
+
+
+class Deputies(Kind):
+    """A deputy who may write and send, one who may only read, and one whose last day is a week after the recording."""
+
+    is_possible_with_james = False
+    OWNER, WRITER, READER, TEMPORARY = addresses("represented writing-deputy reading-deputy temporary-deputy")
+
+    def record(self):
+        self.add(self.OWNER, self.WRITER, self.READER, self.TEMPORARY)
+        self.account(self.OWNER).deliver(message("for-the-owner"))
+        last_day = time.strftime("%Y-%m-%d", time.gmtime(stores.time_of(self.server) + 7 * 86400))
+        self.run(f"deputy add {self.OWNER} {self.WRITER} --send-as", f"deputy add {self.OWNER} {self.READER} --read-only",
+                 f"deputy add {self.OWNER} {self.TEMPORARY} --send-as --until {last_day}")  # fmt: skip
+        return self.run(f"deputy list {self.OWNER}")
+
+    def may_add_to(self, deputy):
+        """Returns, for each of the owner's mailboxes that DEPUTY sees, whether they may add mail to it."""
+        with connect_jmap(self.server, deputy) as jmap:
+            accounts = [key for key, account in jmap.session()["accounts"].items() if account["name"] == self.OWNER]
+            return {box["name"]: box["myRights"]["mayAddItems"]
+                    for account in accounts for box in jmap.call("Mailbox/get", accountId=account)["list"]}  # fmt: skip
+
+    def check_soon(self, recorded):
+        assert_includes(self.run(f"deputy list {self.OWNER}"), recorded)
+        assert self.may_add_to(self.TEMPORARY)["INBOX"]
+        assert self.reply_to(self.OWNER, self.OWNER, user=self.TEMPORARY) == 250
+
+    def check_later(self, _):
+        self.run(f"mailbox create {self.OWNER} Later")
+        writer, reader = self.may_add_to(self.WRITER), self.may_add_to(self.READER)
+        assert (writer["INBOX"], writer["Later"], reader["INBOX"], reader["Later"]) == (True, True, False, False)
+        assert self.may_add_to(self.TEMPORARY) == {}
+        may_send = [self.reply_to(self.OWNER, self.OWNER, user=user) == 250 for user in (self.WRITER, self.READER, self.TEMPORARY)]
+        assert may_send == [True, False, False]
+
+
+class Invitations(Kind):
+    """A link that was used, one that the test uses, and one that it leaves to expire."""
+
+    EARLY, INVITED, LATE = addresses("invited-early invited invited-late")
+
+    def accept(self, link, password):
+        return Page(self.server).send("POST", "invitation/accept", invitation_of(link) | {"new": password})[0]
+
+    def record(self):
+        self.add(self.EARLY, self.LATE)
+        links = {user: self.run(f"user invite {user}")["link"] for user in (self.EARLY, self.LATE)}
+        links[self.INVITED] = self.server.cli("user", "add", self.INVITED, "--invite").stdout.decode().strip()
+        assert self.accept(links[self.EARLY], "chosen-before") == 200
+        return links
+
+    def check_soon(self, links):
+        assert [self.accept(links[user], "chosen-after") for user in (self.EARLY, self.INVITED, self.INVITED)] == [403, 200, 403]
+        assert self.login(self.EARLY, "chosen-before") == self.login(self.INVITED, "chosen-after") == OK
+        assert Page(self.server).call("POST", "invitation", invitation_of(links[self.LATE]))["user"] == self.LATE
+
+    def check_later(self, links):
+        assert self.accept(links[self.LATE], "chosen-too-late") == 403
+        assert self.login(self.LATE) == OK
+
+
+class Lockdown(Kind):
+    """An account that was locked down and resumed. OIDC tokens from before the lockdown stay invalid."""
+
+    USER = f"recovered@{DOMAIN}"
+
+    def record(self):
+        self.add(self.USER)
+        before = stores.time_of(self.server)
+        self.run(f"user set {self.USER} --oidc-subject person-3", f"user lockdown {self.USER}", f"user resume {self.USER}")
+        return before
+
+    def check_later(self, before):
+        now = stores.time_of(self.server)
+        tokens = [self.provider.token(self.USER, sub="person-3", iat=issued, exp=now + 3600) for issued in (before - 1, now)]
+        assert [with_token(self.server, "jmap", token) for token in tokens] == [DENIED, OK]
+
+
+class Problems(Kind):
+    """Two paused destinations: their rules, the time at which each problem began, and the note that they have been mailed."""
+
+    ON_CALL = f"on-call@{DOMAIN}"
+    PAUSED, RESUMED = "paused.example", "resumed.example"
+
+    @contextlib.contextmanager
+    def mailing(self):
+        """Restarts the server with mail about problems. It then checks DNS records, so it gets a name server."""
+        with NameServer({}, port=0) as names, stores.configured(self.server, digests.settings(names.endpoint, mail_to=[self.ON_CALL])):
+            yield
+
+    def mailed(self, destination):
+        """Returns the headings under which the digests have named DESTINATION."""
+        return digests.sections(self.account(self.ON_CALL).fetch(), destination)
+
+    def await_digest(self, destination, heading):
+        """Reads the mail only after the log has reported a digest, because each read is a login."""
+        count = 0
+        while heading not in self.mailed(destination):
+            count = len(until(lambda seen=count: (events := self.server.events("problems-mailed"))[seen:] and events))
+
+    def beginnings(self):
+        return {item["id"]: item["since"] for item in problems.problems(self.server, "destination")}
+
+    def record(self):
+        self.add(self.ON_CALL)
+        self.run(f"destination pause {self.PAUSED} {self.RESUMED}")
+        with self.mailing():
+            self.await_digest(self.RESUMED, "New")
+        return self.beginnings()
+
+    def check_soon(self, recorded):
+        found = self.beginnings()
+        assert len(recorded) == 2 and found.keys() == recorded.keys()
+        if not self.is_from_keyspace:  # the times are in the rows of the cluster's servers, which a single server does not read
+            assert found == recorded
+        self.run(f"destination resume {self.RESUMED}")
+        with self.mailing():
+            self.await_digest(self.RESUMED, "Resolved")
+        assert (self.mailed(self.PAUSED), self.mailed(self.RESUMED)) == (["New"], ["New", "Resolved"])
+
+    def check_later(self, _):
+        with smtplib.SMTP(*self.server.address("submission"), local_hostname="client.example.net", timeout=60) as client:
+            client.login(self.ON_CALL, PASSWORD)
+            client.sendmail(self.ON_CALL, [f"anyone@{self.PAUSED}"], f"From: {self.ON_CALL}\r\nSubject: waits\r\n\r\nText\r\n")
+        [waiting] = until(lambda: self.run(f"queue list --state deferred --user {self.ON_CALL}"))
+        assert "has paused sending" in json.dumps(self.run(f"queue show {waiting['id']}"))
+        problems.assert_reported(self.server, "destination", self.PAUSED)
+
+
 KINDS = {kind.__name__: kind for kind in Kind.__subclasses__()}
 
 
@@ -503,9 +705,9 @@ def populate(server, present):
     return present | {name: kind.record() for name, kind in missing.items() if kind.can_be_recorded()}
 
 
-def check_soon(server, recorded):
+def check_soon(server, recorded, is_from_keyspace):
     for name, values in recorded.items():
-        KINDS[name](server).check_soon(values)
+        KINDS[name](server, is_from_keyspace=is_from_keyspace).check_soon(values)
 
 
 def check_later(server, recorded, provider):

@@ -101,6 +101,19 @@ def add_listeners(server, tls, *protocols):
     server.write_config()
 
 
+@contextlib.contextmanager
+def configured(server, settings):
+    """Restarts a running SERVER with these sections of the configuration, and again without them after the block."""
+    before = server.config
+    server.config = before | settings
+    server.write_config()
+    server.restart()
+    yield
+    server.config = before
+    server.write_config()
+    server.restart()
+
+
 def make_mirror(primary, token, settings, binary=BINARY):
     """Returns a stopped mirror of a running server that has an admin listener with TLS."""
     mirror = Machine({"vault": {"days": 0}} | settings)

@@ -2,6 +2,7 @@
 """Stores written by a release open with all their data, and keep working."""
 
 import contextlib
+import fnmatch
 import functools
 import hashlib
 import json
@@ -11,6 +12,8 @@ import sqlite3
 import subprocess
 import time
 
+import change_feed
+import deletion
 import features
 import pytest
 import records
@@ -39,14 +42,32 @@ BACKUPS = [path for path in PATHS if path.endswith("/backup")]
 # RELEASE/STORE, and RELEASE/STORE/backup for its backup, which is restored into SQLite.
 STORES = [path for path in PATHS if path.count("/") == 1] + BACKUPS
 MIRRORED = [path.removesuffix("/mirror") for path in PATHS if path.endswith("/mirror")]
-SCHEMAS = {"65c5c32/sqlite": 5, "c0b48e1/sqlite-upgraded": 6, "c0b48e1/sqlite": 7, "0.2.0/sqlite-encrypted": 8, "0.2.0/sqlite": 9}
+SCHEMAS = {
+    "65c5c32/sqlite": 5, "c0b48e1/sqlite-upgraded": 6, "c0b48e1/sqlite": 7, "0.2.0/sqlite-encrypted": 8, "0.2.0/sqlite": 9,
+    "0.3.0/sqlite": 10, "0.3.0/sqlite-encrypted": 11,
+}  # fmt: skip
+# The schemas of the older and the newer generation of each backup that has account records.
+GENERATIONS = {
+    "0.2.0/sqlite/backup": (7, 9), "0.2.0/sqlite-upgraded/backup": (7, 9),
+    "0.2.0/sqlite-encrypted/backup": (8, 8), "0.2.0/deferred-encrypted/backup": (8, 8),
+    "0.3.0/sqlite/backup": (7, 10), "0.3.0/sqlite-upgraded/backup": (9, 10),
+    "0.3.0/sqlite-encrypted/backup": (11, 11), "0.3.0/deferred-encrypted/backup": (11, 11),
+}  # fmt: skip
 YEARS_LATER_SECONDS = 3 * 365 * 86400
-# Of 0.2.0, CI checks one store of each engine and one mirror completely.
-LONG_CASES = "|".join([
-    r"accepts_changes\[0\.2\.0/(?!sqlite\]|deferred-encrypted\])",
-    r"(is_promoted|gets_a_mirror)\[0\.2\.0/(?!sqlite-encrypted\])",
-    r"is_restored\[0\.2\.0/sqlite-upgraded",
-])  # fmt: skip
+
+
+def for_stores(paths, unmarked="", extended=""):
+    """Runs a test on each of PATHS. UNMARKED and EXTENDED are shell patterns, separated by spaces. The other cases are marked `long`."""
+
+    def matches(path, patterns):
+        return any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns.split())
+
+    def marks(path):
+        if matches(path, unmarked):
+            return []
+        return [pytest.mark.extended if matches(path, extended) else pytest.mark.long]
+
+    return pytest.mark.parametrize("store", [pytest.param(path, marks=marks(path)) for path in paths])
 
 
 @pytest.fixture(scope="module")
@@ -121,6 +142,8 @@ def upgraded(request, store, recorded, recording, kind, settings):
     with contextlib.closing(server):
         if "records" in recording:
             stores.set_clock(server, recording["time"])
+        if "deletion" in recording and kind in stores.KEYSPACES:
+            deletion.stall(server)
         if store.endswith("/backup"):
             server.cli("backup", "--verify", recorded / "backup")
             server.cli("restore", recorded / "backup")
@@ -234,11 +257,18 @@ def check_records_years_later(server, recorded, provider):
     records.check_later(server, recorded, provider)
 
 
-@pytest.mark.parametrize("store", STORES)
+@for_stores(STORES, unmarked="*/sqlite 0.3.0/lwt-free", extended="65c5c32/* c0b48e1/* 0.2.0/deferred-encrypted")
 def test_a_released_store_is_complete_and_accepts_changes(request, store, upgraded, recorded, recording, kind):
     expected = recording["snapshot"]
+    if kind in stores.KEYSPACES:
+        session = request.getfixturevalue("cassandra").session
+        if "deletion" in recording:
+            deletion.check(upgraded, session, recording["deletion"])
+        if "feed" in recording:
+            change_feed.check(upgraded, session, recording["feed"])
     assert_unchanged(upgraded, expected)
-    records.check_soon(upgraded, recording.get("records", {}))
+    is_from_keyspace = kind != stores.base_kind(recorded.name)
+    records.check_soon(upgraded, recording.get("records", {}), is_from_keyspace)
 
     if store in ("65c5c32/deferred", "c0b48e1/deferred-upgraded"):
         check_online_upgrade(upgraded, expected)
@@ -253,7 +283,6 @@ def test_a_released_store_is_complete_and_accepts_changes(request, store, upgrad
     check_credentials(upgraded, recording["tokens"])
     check_unread_mail(upgraded)
     if "features" in recording:
-        is_from_keyspace = kind != stores.base_kind(recorded.name)
         features.check(upgraded, recording["features"], request.getfixturevalue("outsider"), can_log_in, is_from_keyspace)
     if kind not in stores.KEYSPACES:
         upgraded.cli("check", "--full")
@@ -264,11 +293,12 @@ def test_a_released_store_is_complete_and_accepts_changes(request, store, upgrad
         check_records_years_later(upgraded, recording["records"], request.getfixturevalue("provider"))
 
 
-@pytest.mark.parametrize("store", MIRRORED)
+@for_stores(MIRRORED, unmarked="0.3.0/sqlite-encrypted", extended="0.2.0/sqlite-encrypted")
 def test_a_released_mirror_continues_its_copy_and_is_promoted(request, recorded, recording, kind, settings, outsider, provider):
-    """The recorded mirror lacks only Carol's mail."""
+    """The recorded mirror lacks only Carol's mail, and the vault copies of a keyspace's unfinished deletion."""
+    deleted = recording.get("deletion", [])
     with contextlib.ExitStack() as stack:
-        waiting = settings | features.settings(stack.enter_context(features.refusing_relay()))
+        waiting = settings | features.settings(stack.enter_context(features.refusing_relay())) | (deletion.VAULT if deleted else {})
         cassandra = request.getfixturevalue("cassandra") if kind in stores.KEYSPACES else None
         primary = stack.enter_context(contextlib.closing(stores.server_on_copy(recorded, cassandra, waiting)))
         stores.set_clock(primary, recording["time"])  # its queued mail must not expire
@@ -277,18 +307,24 @@ def test_a_released_mirror_continues_its_copy_and_is_promoted(request, recorded,
             start_on_keyspace(primary)
         else:
             primary.start()
+        if deleted:
+            deletion.await_end(primary)
         mirror = stores.make_mirror(primary, recording["tokens"]["mirror"], stores.store_settings(recorded) | settings)
         stack.callback(mirror.close)
         shutil.copytree(recorded / "mirror", mirror.data_dir, dirs_exist_ok=True)
         mirror.run("mirror")
         mirror.catch_up()
         first = until(lambda: mirror.events("mirror-pass"))[0]
-        assert (int(first["copied"]), int(first["removed"])) == (len(UNREAD), 0)
+        assert (int(first["copied"]), int(first["removed"])) == (len(UNREAD) + len(deleted), 0)
         primary.stop()
         mirror.cli("mirror", "promote")
         mirror.await_exit()
 
+        if deleted:
+            deletion.assert_in_vault(mirror, deleted)
         assert_unchanged(mirror.start(), recording["snapshot"])
+        if deleted:
+            deletion.assert_hidden(mirror, deleted)
         check_credentials(mirror, recording["tokens"])
         check_unread_mail(mirror)
         features.check(mirror, recording["features"], outsider, can_log_in, is_queue_on_hold=True)
@@ -298,20 +334,24 @@ def test_a_released_mirror_continues_its_copy_and_is_promoted(request, recorded,
 
 
 @pytest.mark.parametrize("generation", [0, 1], ids=["older", "newer"])
-@pytest.mark.parametrize("store", [path for path in BACKUPS if not path.startswith(("65c5c32/", "c0b48e1/"))])
-def test_each_generation_of_a_released_backup_is_restored(recorded, recording, generation):
-    """The older one was made before the account records, and so before the first hold."""
+@for_stores([path for path in BACKUPS if not path.startswith(("65c5c32/", "c0b48e1/"))],
+            unmarked="0.3.0/sqlite/*", extended="0.2.0/sqlite/* */*-encrypted/*")  # fmt: skip
+def test_each_generation_of_a_released_backup_is_restored(store, recorded, recording, generation):
+    """The older one was made before the release added its account records. It has holds only if an earlier release had placed them."""
     with contextlib.closing(stores.make_server(stores.store_settings(recorded))) as server:
         names = sorted(row["generation"] for row in features.ask(server, "backup", "--list", recorded / "backup"))
         assert len(names) == 2
         server.cli("restore", recorded / "backup", "--generation", names[generation])
-        assert read_schema(server.data_dir) == (8 if recorded.name in stores.ENCRYPTED else [7, 9][generation])
+        assert read_schema(server.data_dir) == GENERATIONS[store][generation]
         server.start().cli("check", "--full")
         assert {user: snapshot.read_pop3(server, user) for user in snapshot.USERS} == recording["snapshot"]["pop3"]
-        assert len(features.ask(server, "hold", "list")) == generation * len(recording["records"]["Holds"])
+        has_holds = generation == 1 or (recorded.name in stores.UPGRADED and not store.startswith("0.2.0/"))
+        assert len(features.ask(server, "hold", "list")) == (len(recording["records"]["Holds"]) if has_holds else 0)
+        if "Deputies" in recording["records"]:
+            assert len(features.ask(server, "deputy", "list")) == generation * len(recording["records"]["Deputies"])
 
 
-@pytest.mark.parametrize("store", ["0.2.0/sqlite-encrypted"])
+@for_stores(["0.2.0/sqlite-encrypted", "0.3.0/sqlite-encrypted"], extended="*")
 def test_a_released_store_opens_with_its_rotated_key_and_retires_the_first(recorded, recording):
     with contextlib.closing(stores.server_on_copy(recorded, None, stores.store_settings(recorded, "second.key"))) as server:
         assert len(features.ask(server, "key", "list")) == 2
@@ -340,6 +380,7 @@ def test_each_released_sqlite_schema_is_recorded(store, schema, recorded, tmp_pa
     assert read_schema(shutil.copytree(recorded / "data", tmp_path / "data")) == schema
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("command", ["user list", "check --full", "schema check", "schema upgrade", f"deliver {ALICE}"])
 @pytest.mark.parametrize(("store", "schema"), SCHEMAS.items())
 def test_any_command_can_be_the_first_after_an_upgrade_and_none_finalizes(store, schema, command, recorded):
@@ -348,7 +389,7 @@ def test_any_command_can_be_the_first_after_an_upgrade_and_none_finalizes(store,
         assert read_schema(server.data_dir) == schema
 
 
-@pytest.mark.parametrize("store", SCHEMAS)
+@for_stores(SCHEMAS, extended="65c5c32/* c0b48e1/* 0.2.0/sqlite-encrypted")
 def test_an_upgraded_site_continues_its_backups_and_gets_a_mirror(store, recorded, recording, tmp_path):
     settings = stores.store_settings(recorded)
     with contextlib.closing(Machine(settings)) as primary, contextlib.closing(Machine(settings)) as mirror:
