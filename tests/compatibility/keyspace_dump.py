@@ -11,6 +11,7 @@ import collections
 import json
 
 KEYSPACE = "@KEYSPACE@"
+TTL_SECONDS_MAX = 86400  # Cassandra refuses an expiry after January 2038, and audit records have a TTL of ten years
 
 
 def is_multi_cell(cql_type):
@@ -77,7 +78,8 @@ def row_statements(name, table, row, started_us):
         return
     insert = f"INSERT INTO {name} JSON %s DEFAULT UNSET USING TIMESTAMP %s AND TTL %s"
     writes = collections.defaultdict(dict)
-    for column, value, write_time, ttl in row["cells"]:
+    for column, value, write_time, recorded_ttl in row["cells"]:
+        ttl = min(recorded_ttl, TTL_SECONDS_MAX)
         if column in table["static"]:
             partition = " AND ".join(f'"{part}" = fromJson(%s)' for part in table["partition_key"])
             yield (f'UPDATE {name} USING TIMESTAMP %s AND TTL %s SET "{column}" = fromJson(%s) WHERE {partition}',
@@ -99,7 +101,7 @@ def row_statements(name, table, row, started_us):
 
 
 def load(session, keyspace, dumped):
-    """Creates KEYSPACE from a dump. Each TTL restarts from the value that it had in the dump."""
+    """Creates KEYSPACE from a dump. Each TTL restarts from the value that it had in the dump, but is at most a day."""
     for statement in dumped["schema"]:
         session.execute(statement.replace(KEYSPACE, keyspace))
     for name, table in dumped["tables"].items():
