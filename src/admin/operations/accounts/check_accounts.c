@@ -170,13 +170,12 @@ static int check_owner(struct ph_operation *op, struct ph_bytes owner)
         return report(op, "rename-unfinished", owner, PH_BYTES(""), moving.text,
                       "repeat posthouse user rename, unless it is still running");
     }
-    int result = ph_store_user_check(op->admin->db, owner, op->err);
+    const int result = ph_store_user_check(op->admin->db, owner, op->err);
     if (result != PH_ENOTFOUND) {
         return result;
     }
     const char *name = ph_arena_strdup(&op->arena, owner);
     const char *repair = ph_arena_printf(&op->arena, "posthouse user add %s, to read or remove them", name);
-    result = PH_OK;
     if (ph_account_state_get(states, PH_ACCOUNT_RENAMED, owner, &op->arena, &renamed)) {
         repair = ph_arena_printf(&op->arena, "posthouse user rename %s %s", name,
                                  ph_arena_strdup(&op->arena, renamed));
