@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The commands of this tree. Each is a script in tools/. `make help` lists them.
 
-.PHONY: help run run-cluster check test test-ci test-all test-long test-cluster simulate coverage mutate bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
+.PHONY: help run run-cluster check test test-ci test-release test-all test-long test-cluster simulate coverage mutate bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
 .DEFAULT_GOAL := help
 
 # tools/run-tests installs what its suites need beyond these.
@@ -16,7 +16,7 @@ run: ## install what is missing, build, and start a server with a demo user and 
 run-cluster: ## install what is missing, build, and start two Cassandra datacenters and two servers on this machine
 	@tools/install-packages build speed cassandra test && tools/build --cassandra=quick release posthouse && exec tools/run-cluster
 
-check: ## the fast tests, to run before each commit: format, includes, lint, and the unit, CLI and wire tests on SQLite
+check: ## before each commit: the format and source checks, lint, and the tests that cover the uncommitted change
 	@$(RUN_TESTS) --check $(ARGS)
 
 test: ## install what is missing, build, and test both engines (ARGS="--only cli": one suite; ARGS=--list: the suites)
@@ -25,14 +25,17 @@ test: ## install what is missing, build, and test both engines (ARGS="--only cli
 test-ci: ## the tier after `make test`: linters, AddressSanitizer, and real mail servers and clients, which it installs
 	@$(RUN_TESTS) --tier ci $(ARGS)
 
-test-all: ## every test there is, for hours (ARGS="--only fuzz": one suite; ARGS=--resume: only what has not passed yet)
+test-release: ## what must pass on the commit of a release: every suite, the sanitizers and packaging (ARGS=--resume: continue on the same tree)
+	@$(RUN_TESTS) --tier release $(ARGS)
+
+test-all: ## every test at full length, as a search for faults that takes many hours (ARGS="--only fuzz": one suite; ARGS=--resume: only what has not passed yet)
 	@$(RUN_TESTS) --tier all $(ARGS)
 
 test-long: ## the long tests: hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model, the installation from source, a current SQLite (needs micromamba)
 	@$(RUN_TESTS) --quick --long --only faults --only wire --only outbound --only cassandra --only james --only sqlite --only packaging $(ARGS)
 
 test-cluster: ## the cluster tests, including the long ones, on two datacenters of three Cassandra nodes each
-	@$(RUN_TESTS) --quick --long --only unit --only cluster $(ARGS)
+	@$(RUN_TESTS) --quick --long --only contract --only cluster $(ARGS)
 
 simulate: ## search for faults in a simulated cluster for a minute (ARGS="--seconds 600", "--seed 7", "--help")
 	@tools/install-packages build speed cassandra test && exec tools/simulate $(ARGS)

@@ -142,9 +142,9 @@ if not sanitized and (get_option('optimization') == '2' or get_option('source_co
   test_args += ['-O0', '-U_FORTIFY_SOURCE', cc.get_supported_arguments('-Wno-maybe-uninitialized')]
 endif
 
-# Under AddressSanitizer, optimization nearly doubles the compile time. It pays only in the layers that the tests keep busy.
+# Under a sanitizer, optimization nearly doubles the compile time. It pays only in the layers that the tests keep busy.
 busy_layers = ['base', 'net', 'mime', 'db', 'blob', 'store', 'mailbox', 'sieve', 'imap']
-idle_args = get_option('b_sanitize').contains('address') ? ['-O0'] : []
+idle_args = get_option('b_sanitize') != 'none' ? ['-O0'] : []
 test_args += idle_args
 
 # The ASan build runs each fuzz target once on its seeds and its stored corpus.
@@ -240,7 +240,7 @@ foreach layer : layers
         name = folder == layer ? fs.stem(file) : folder + '-' + fs.stem(file)
         program = executable(layer + '-' + name, file, c_args: test_args, dependencies: [test_below, below], link_depends: link_needs)
         timeout = suite == 'contract' ? 900 : 120 # on every engine, one behind the other
-        # CI runs one half of the programs that use a node.
+        # CI can run one half of the programs that use a node.
         half = suite == 'unit' ? [] : ['half@0@'.format(cassandra_programs.length() % 2)]
         test(layer / name, program, suite: [suite] + half, timeout: timeout)
         cassandra_programs += suite == 'unit' ? [] : [program]
@@ -311,14 +311,10 @@ else
     install_dir: get_option('systemd_unit_dir'),
   )
   install_data('packaging/posthouse-backup.timer', install_dir: get_option('systemd_unit_dir'))
-  bench_programs = []
   if fs.exists('bench/meson.build')
     subdir('bench')
   endif
-  simulation_programs = []
   if with_tests and with_cassandra and get_option('b_sanitize') != 'thread' and fs.exists('tests/simulation/meson.build')
     subdir('tests/simulation')
   endif
-  # What CI needs of the release build. It runs the other test programs under AddressSanitizer.
-  alias_target('ci', posthouse, docs_program, bench_programs, cassandra_programs, simulation_programs)
 endif

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from support import checkers, peers, selection
+from support import checkers, peers
 from support.account import Account
 from support.posthouse import ROOT, Server
 
@@ -28,11 +28,6 @@ def pytest_configure():
     sys.dont_write_bytecode = False
 
 
-def pytest_ignore_collect(collection_path):
-    chosen = selection.from_environment()
-    return True if chosen is not None and chosen.ignores(collection_path) else None
-
-
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
     peers.begin_test(item)
@@ -46,14 +41,11 @@ def pytest_runtest_teardown(item):
 
 
 def pytest_collection_modifyitems(config, items):
-    """Deselects the tests marked `long` unless this is a long run, and then those that CI leaves to other commits.
-    A module's LONG_CASES is a pattern for the ids of further long tests."""
+    """Deselects the tests marked `long` unless this is a long run. A module's LONG_CASES is a pattern for the ids of further long tests."""
     for item in items:
         if re.search(getattr(getattr(item, "module", None), "LONG_CASES", "$^"), item.name) and not item.get_closest_marker("founding"):
             item.add_marker(pytest.mark.long)
     kept = [item for item in items if "POSTHOUSE_TEST_LONG" in os.environ or not item.get_closest_marker("long")]
-    if (chosen := selection.from_environment()) is not None:
-        kept = chosen.choose(kept)
     config.hook.pytest_deselected(items=list(set(items) - set(kept)))
     items[:] = kept
 

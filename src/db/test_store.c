@@ -44,26 +44,6 @@ struct ph_test_engine ph_test_engines[] = {
 unsigned ph_test_engine_count = 1;
 unsigned ph_test_imap_engine_count = 1;
 
-/* Keeps SQLite, profile deferred, and the other keyspaces of KIND. */
-static void keep_keyspaces(const char *kind)
-{
-    const bool wants_shared = strcmp(kind, "shared") == 0;
-    if (!wants_shared && strcmp(kind, "own") != 0) {
-        fprintf(stderr, "POSTHOUSE_TEST_KEYSPACES is %s; it must be own or shared\n", kind);
-        exit(EXIT_FAILURE);
-    }
-    const unsigned count = ph_test_engine_count;
-    const unsigned imap_count = ph_test_imap_engine_count;
-    ph_test_engine_count = ph_test_imap_engine_count = 1;
-    for (unsigned i = 1; i < imap_count; i++) {
-        const struct ph_test_engine engine = ph_test_engines[i];
-        if (engine.is_shared == wants_shared || engine.profile == PH_CASSANDRA_DEFERRED) {
-            ph_test_engines[ph_test_imap_engine_count++] = engine;
-            ph_test_engine_count += i < count ? 1 : 0;
-        }
-    }
-}
-
 /* Only for programs that never take the first engine for SQLite. */
 static void remove_sqlite(void)
 {
@@ -80,10 +60,6 @@ static __attribute__((constructor)) void look_for_cassandra(void)
         if (wants_all || getenv("POSTHOUSE_TEST_ENCRYPTED") == NULL) {
             ph_test_engine_count = wants_all ? all : 3;
             ph_test_imap_engine_count = wants_all ? all : 5;
-        }
-        const char *kind = getenv("POSTHOUSE_TEST_KEYSPACES");
-        if (kind != NULL) {
-            keep_keyspaces(kind);
         }
         if (getenv("POSTHOUSE_TEST_ONLY_CASSANDRA") != NULL) {
             remove_sqlite();

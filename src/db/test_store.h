@@ -29,8 +29,7 @@ struct ph_test_engine {
 extern struct ph_test_engine ph_test_engines[];
 extern unsigned ph_test_engine_count;
 /* With two more, for suites of IMAP: profiles lwt, not shared, and deferred. With POSTHOUSE_TEST_LONG in the environment both counts are of
- * all five variants. POSTHOUSE_TEST_KEYSPACES=own or =shared removes the variants of the other kind, except deferred.
- * POSTHOUSE_TEST_ONLY_CASSANDRA removes SQLite. */
+ * all five variants. POSTHOUSE_TEST_ONLY_CASSANDRA removes SQLite. */
 extern unsigned ph_test_imap_engine_count;
 
 struct ph_test_store {

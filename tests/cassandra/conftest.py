@@ -26,12 +26,14 @@ numbers = itertools.count(1)
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Marks as `long` the cases that repeat a test in profile `lwt`, except those of the founding tests."""
+    """Marks as `long` the cases that repeat a test in profile `lwt`. A founding test in that profile is `extended` instead."""
     cases = [item for item in items if item.path.parent.name == "cassandra" and hasattr(item, "callspec")]
     in_lwt = {item for item in cases if any(value in ("lwt", "lwt own", "lwt shared") for value in item.callspec.params.values())}
     in_others = {(item.parent, item.originalname) for item in cases if item not in in_lwt}
     for item in in_lwt:
-        if (item.parent, item.originalname) in in_others and not item.get_closest_marker("founding"):
+        if item.get_closest_marker("founding"):
+            item.add_marker(pytest.mark.extended)
+        elif (item.parent, item.originalname) in in_others:
             item.add_marker(pytest.mark.long)
 
 

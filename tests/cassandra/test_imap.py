@@ -94,6 +94,7 @@ def test_transcript(nodes, name):
     Runner(WIRE / "imap" / name, nodes, f"t{next(numbers)}", default_listener="imap").run()
 
 
+@pytest.mark.extended
 def test_sessions_of_one_node_agree_with_a_model(nodes, user):
     Stress([nodes("standard").listener_address("imap-plain")], user, "secret", SEED, has_transactions=False).run(SECONDS, 8)
 

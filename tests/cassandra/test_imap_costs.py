@@ -51,6 +51,7 @@ def names(cost):
     return {name for name in cost.names if not name.startswith(("USER", "DOMAIN"))}
 
 
+@pytest.mark.founding
 def test_what_a_mailbox_costs(full):
     costs = Costs(full)
     with Client(full.address("imap"), USER, "secret") as client:

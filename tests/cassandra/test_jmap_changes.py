@@ -37,6 +37,7 @@ def test_reported_changes(account, check):
         check(user)
 
 
+@pytest.mark.extended
 def test_model(account):
     check_model(account, 0, 6)
 

@@ -12,6 +12,18 @@ from support.posthouse import Server
 
 USER = "alice@example.org"
 PASSWORD = "correct-horse-battery"
+# The files that `make test` runs. The others are `extended`, so that a new file does not add to its budget.
+FIRST_TIER = """
+    accounts acme aliases api api_james audit backup_keep base64_frames cassandra catalogs client_setup compatibility_level declarations
+    dkim_keys doctor encrypted_content encrypted_rows health init lifecycle lockouts mail manual metrics oidc old_rows older_server path_errors
+    permissions problems provisioning queue restore_site sandbox script_transfer self_service server spellings sso store_migrate
+    strict_senders trace usage user_import vault
+""".split()
+
+
+def pytest_itemcollected(item):
+    if item.path.stem.removeprefix("test_") not in FIRST_TIER:
+        item.add_marker(pytest.mark.extended)
 
 
 class Store(Server):

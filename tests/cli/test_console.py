@@ -79,7 +79,6 @@ print(json.dumps(trouble))
 '''
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.peer
 def test_an_operator_works_with_it(tmp_path):

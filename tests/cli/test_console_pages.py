@@ -18,7 +18,7 @@ from support.received_reports import POSTMASTER
 from support.sign_in import Console, enrol
 from support.smtp_sink import Sink
 
-pytestmark = [pytest.mark.peer, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.peer, pytest.mark.timeout(900)]
 
 SUPPORT = pathlib.Path(__file__).parents[1] / "support"
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}

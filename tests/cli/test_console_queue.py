@@ -46,7 +46,6 @@ with sync_playwright() as playwright:
 """
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.peer
 def test_paging_holding_and_deleting(tmp_path):

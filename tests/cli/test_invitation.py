@@ -118,7 +118,6 @@ with sync_playwright() as playwright:
 """
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.peer
 def test_in_the_browser(server, tmp_path):

@@ -65,7 +65,6 @@ print(json.dumps(problems))
 """
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.peer
 def test_the_page_follows_the_browser_until_the_user_chooses(tmp_path):

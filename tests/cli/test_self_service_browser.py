@@ -158,7 +158,6 @@ print(json.dumps([secret, problems]))
 '''
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.peer
 def test_a_user_visits_every_view(tmp_path):

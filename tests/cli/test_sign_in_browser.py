@@ -14,7 +14,6 @@ from support.self_service import PASSWORD, cli
 SCRIPT = pathlib.Path(sign_in.__file__).with_name("sign_in_browser.py")
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.peer
 def test_an_administrator_sets_up_a_second_factor_and_uses_it_on_both_pages(tmp_path):

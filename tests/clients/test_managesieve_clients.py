@@ -69,7 +69,6 @@ result = page.locator("#vacation_reason").input_value()
 '''
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_roundcube_filters_and_vacation(alice, tmp_path):
     server = alice.server

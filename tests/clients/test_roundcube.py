@@ -64,7 +64,6 @@ def letter(sender, subject, text):
             f"Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n\r\n{text}\r\n").encode()
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_a_new_account_reads_replies_drafts_deletes_and_files(make_server, make_account, tmp_path):
     server = make_server(settings={"mailboxes": {"separator": "/", "defaults": DEFAULTS}})

@@ -34,6 +34,7 @@ def living(cluster, lame):
 
 
 @pytest.mark.founding
+@pytest.mark.extended
 def test_the_load_alone(scenario):
     """The measure of the others: without a fault nobody is told anything but yes."""
     since = scenario.fault("none")

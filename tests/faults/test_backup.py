@@ -69,6 +69,7 @@ def judge(server, ledger, before, after):
     return sum(one.acknowledged_at is not None for one in then.copies.values())
 
 
+@pytest.mark.extended
 def test_backups_under_load(make_server, make_account, tmp_path):
     server = make_server(settings=STORE)
     # What stays, and fills segments of its own.

@@ -13,6 +13,8 @@ from support.damage import flip, place_of
 from support.posthouse import Server
 from support.problems import repairing
 
+pytestmark = pytest.mark.extended
+
 MESSAGES = [random_message(number, 400_000) for number in range(5)]
 
 

@@ -23,7 +23,7 @@ NOBODY = pwd.getpwnam("nobody")
 USER, PASSWORD = "ann@example.org", "correct-horse-battery"
 MESSAGES = [random_message(number, 400_000) for number in range(5)]
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to run the server as another user")
+pytestmark = [pytest.mark.extended, pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to run the server as another user")]
 
 
 def fill(server):

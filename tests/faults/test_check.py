@@ -6,12 +6,15 @@ import json
 import threading
 import time
 
+import pytest
+
 from support.damage import change
 from support.ledger import Ledger
 
 SECONDS = 6
 
 
+@pytest.mark.extended
 def test_check_under_load(make_server, make_account):
     server = make_server(settings={"store": {"segment_bytes": 1 << 20, "compact_interval_seconds": 1}})
     accounts = [make_account(on=server) for _ in range(3)]

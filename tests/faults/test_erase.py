@@ -20,6 +20,8 @@ from support.posthouse import Server
 from support.process import until
 from support.small_disk import SmallDisk
 
+pytestmark = pytest.mark.extended
+
 IS_LONG = "POSTHOUSE_TEST_LONG" in os.environ
 KILLS = 30 if IS_LONG else 3  # not from the environment: each round reads all mail so far
 POWER_CUTS = int(os.environ.get("POWER_CUTS", "150" if IS_LONG else "8"))

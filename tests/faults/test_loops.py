@@ -19,6 +19,8 @@ from support import faults
 from support.account import Account
 from support.ledger import Ledger
 
+pytestmark = pytest.mark.extended
+
 STEP = int(os.environ.get("FAULT_STEP", "7"))
 SEED = os.environ.get("FAULT_SEED", "1")
 PASSWORD = "correct-horse-battery"

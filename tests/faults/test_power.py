@@ -109,11 +109,13 @@ def test_nothing_acknowledged_is_lost_with_the_power(run):
     run.look_at_disks(disk.Disk(run.server.journal), POWER_CUTS)
 
 
+@pytest.mark.extended
 def test_an_encrypted_store_loses_nothing_with_the_power(tmp_path):
     with loaded(encryption_key_file=str(Key(tmp_path / "store.key").path)) as run:
         run.look_at_disks(disk.Disk(run.server.journal), max(5, POWER_CUTS // 4))
 
 
+@pytest.mark.extended
 def test_the_old_key_works_throughout_a_rotation_and_the_new_one_after_it(tmp_path):
     old, new = Key(tmp_path / "old.key"), Key(tmp_path / "new.key")
     with WatchedServer(settings=with_key(old)) as server:

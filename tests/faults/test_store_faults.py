@@ -19,6 +19,8 @@ from support.damage import flip, place_of, rows
 from support.octets import assert_delivered
 from support.problems import assert_cleared, assert_reported, repairing
 
+pytestmark = pytest.mark.extended
+
 SEALED = 2
 PASSWORD = "correct-horse-battery"
 SMALL = [b"Subject: small %d\r\n\r\ntext %d\r\n" % (number, number) for number in range(4)]

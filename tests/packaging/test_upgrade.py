@@ -10,7 +10,7 @@ from test_deb import CONFIG, MESSAGE, add_alice_with_mail, alices_mail, compatib
 
 from support.releases import FIRST, RELEASES, release_binary, release_file, release_version
 
-pytestmark = pytest.mark.timeout(1800, func_only=True)
+pytestmark = [pytest.mark.timeout(1800, func_only=True), pytest.mark.long]  # it builds each release
 
 
 @pytest.fixture(scope="module", params=RELEASES)

@@ -68,7 +68,6 @@ if not sanitized
     variables = {'POSTHOUSE_TEST_CASSANDRA': '192.0.2.100:9042'}
     variables += name in needs_sqlite ? {} : {'POSTHOUSE_TEST_ONLY_CASSANDRA': '1'}
     test('simulated' / name, program, suite: 'simulated', env: variables, timeout: 900)
-    simulation_programs += program
   endforeach
   cluster_test = executable(
     'simulated-cluster_test',
@@ -78,7 +77,6 @@ if not sanitized
     link_depends: link_needs,
   )
   test('simulated/cluster_test', cluster_test, suite: 'simulated')
-  simulation_programs += cluster_test
 
   # tests/cassandra/test_simulated_store.py compares the outputs of these two.
   statements = static_library(
@@ -90,7 +88,7 @@ if not sanitized
     build_by_default: false,
   )
   foreach name, store : {'real': [], 'simulated': simulated}
-    simulation_programs += executable(
+    executable(
       'statements-' + name,
       link_whole: statements,
       dependencies: [store, below],
@@ -120,7 +118,7 @@ foreach name : [
   world_link_args += '-Wl,--wrap=' + name
 endforeach
 
-simulator = executable(
+executable(
   'posthouse-simulator',
   files(
     'world/actions_accounts.c',
@@ -151,4 +149,3 @@ simulator = executable(
   link_args: world_link_args,
   link_depends: link_needs,
 )
-simulation_programs += simulator

@@ -18,6 +18,7 @@ def test_every_expected_failure_fails(simulator):
 
 
 @pytest.mark.parametrize("path", sorted((ROOT / "tests/simulation/fixed").glob("*.plan")), ids=lambda path: path.stem)
+@pytest.mark.extended
 def test_a_fixed_fault_does_not_return(simulator, path):
     plan = Plan.parse(path.read_text())
     for number in range(known.SCHEDULES if "POSTHOUSE_TEST_LONG" in os.environ else 2):

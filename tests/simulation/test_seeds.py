@@ -22,7 +22,7 @@ def simulate(*words):
     return subprocess.run(command, capture_output=True, text=True, cwd=ROOT, check=False)
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", [*SEEDS[:30], *(pytest.param(seed, marks=pytest.mark.extended) for seed in SEEDS[30:])])
 def test_seed(simulator, seed):
     run = simulator.run(simulator.draw(seed))
     with checkers.verdict():
@@ -54,6 +54,7 @@ def test_a_seed_gives_the_same_trace_again(simulator, profile):
     assert first.digest == second.digest == simulator.run(plan).digest != simulator.run(plan.rescheduled(1)).digest
 
 
+@pytest.mark.extended
 def test_a_failure_is_shortened_and_can_be_replayed(tmp_path):
     """The bug hides the expunge from the session on the other server."""
     noise = "+0.1 a deliver bob\n+0.1 b submit cat friend\n+0.1 a set bob quota\n+0.1 b read cat pop3\n"
@@ -67,6 +68,7 @@ def test_a_failure_is_shortened_and_can_be_replayed(tmp_path):
     assert again.returncode == 1 and "deleted-mail-listed" in again.stdout and "imap INBOX of ann: done" in again.stdout
 
 
+@pytest.mark.extended
 def test_a_failed_seed_is_named():
     done = simulate("--seed", 1, "--runs", 20, "--bug", "no-change-records", "--profile", "deferred", "--shorten-seconds", 0, "--jobs", 1)
     assert done.returncode == 1 and re.match(r"seed \d+: [a-z-]+: ", done.stdout), done.stdout + done.stderr

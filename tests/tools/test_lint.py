@@ -109,7 +109,6 @@ def test_shellcheck_reports_a_fault(tree):
     assert "SC2086" in lint(tree, "tools/script")["shellcheck"]
 
 
-@pytest.mark.slow
 def test_ruff_checks_all_python_and_mypy_all_except_tests(tree):
     write(tree, dict.fromkeys(["tests/test_x.py", "tools/x.py"], "import os\n\n\ndef untyped(x):\n    return x\n"))
     found = lint(tree, "tests/test_x.py", "tools/x.py")

@@ -10,9 +10,12 @@ import threading
 import pytest
 from testrun import commands, journal, report, results, retry, scheduler, suites
 from testrun import task as task_module
+from testrun.journal import Journal, Version
 from testrun.task import ROOT, Result, Task
 
 from support import progress
+from support.cassandra import Node
+from support.process import run as run_program
 from support.process import until
 
 # Every test of this suite fails at its first run and passes at its second.
@@ -75,6 +78,7 @@ def tree(tmp_path, monkeypatch):
     """Makes the runner work in an empty tree."""
     monkeypatch.setattr(scheduler, "ROOT", tmp_path)
     monkeypatch.setattr(task_module, "LOGS", tmp_path)
+    monkeypatch.setattr(journal, "LOGS", tmp_path)
     monkeypatch.setattr(results, "BUILD", tmp_path / "build")
     return tmp_path
 
@@ -136,9 +140,9 @@ def test_a_test_that_qemu_cannot_run_is_listed_with_the_reason():
     assert (result.passed, result.skips) == (0, ["arm64 sandbox_test: filters: qemu-user has no seccomp"])
 
 
-def test_every_task_of_a_step_finds_what_it_needs():
+def test_every_task_of_a_step_finds_what_it_needs(tree):
     for step in suites.select(suites.TIERS, []):
-        tasks = commands.make_tasks([step], commands.Depth(), None)
+        tasks = commands.make_tasks([step], commands.Depth(), Node(tree))
         assert {need for task in tasks for need in task.needs} <= {task.name for task in tasks}, step.name
 
 
@@ -241,17 +245,64 @@ def test_the_tiers_hold_every_suite_once():
     assert [step.name for step in suites.select(["test"], ["fuzz", "wire:tsan"])] == ["wire:tsan", "fuzz:fuzz"]
 
 
-def test_a_resumed_run_repeats_only_what_did_not_pass(tree, monkeypatch):
-    monkeypatch.setattr(journal, "LOGS", tree)
+OLD, NEW = Version("1" * 40, "a" * 40), Version("2" * 40, "b" * 40)
 
-    def make(**env):
-        return [Task(name, [name], [], results.read_single, env=env, step="sample") for name in ("true", "false")]
 
-    scheduler.Scheduler(make(), 1, journal.Journal().record).run()
-    again = make()
-    assert [journal.Journal().restore(task) for task in again] == [True, False]
+def samples(**env):
+    return [Task(name, [name], [], results.read_single, env=env, step=f"{name}:release") for name in ("true", "false")]
+
+
+def test_a_resumed_run_repeats_only_what_did_not_pass():
+    scheduler.Scheduler(samples(), 1, Journal("results.json", OLD).record).run()
+    again = samples()
+    assert [Journal("results.json", NEW).restore(task) for task in again] == [OLD, None]
     assert again[0].result.passed == 1
-    assert not journal.Journal().restore(make(POSTHOUSE_TEST_LONG="1")[0])
+    assert not Journal("results.json", NEW).restore(samples(POSTHOUSE_TEST_LONG="1")[0])
+
+
+def test_the_release_tier_resumes_only_on_its_tree_and_keeps_its_failures():
+    scheduler.Scheduler(samples(), 1, Journal("release.json", OLD, is_strict=True).record).run()
+    assert [Journal("release.json", NEW, is_strict=True).restore(task) for task in samples()] == [None, None]
+    again = samples()
+    assert [Journal("release.json", OLD, is_strict=True).restore(task) for task in again] == [OLD, OLD]
+    assert report.summarize_release(again[:1], OLD, OLD) == 0
+    assert report.summarize_release(again, OLD, OLD) == 1
+
+
+def test_a_task_that_starts_again_loses_its_earlier_result():
+    scheduler.Scheduler(samples(), 1, Journal("release.json", OLD).record).run()
+    Journal("release.json", OLD).record(samples()[0])
+    assert Journal("release.json", OLD, is_strict=True).restore(samples()[0]) is None
+
+
+def test_a_second_try_or_a_changed_tree_fails_only_the_release_tier(capsys):
+    task = samples()[0]
+    task.result = Result(passed=1)
+    assert report.summarize_release([task], OLD, NEW) == 1
+    task.result.late = ["test_flaky"]
+    assert report.summarize([task]) == 0
+    assert report.summarize_release([task], OLD, OLD) == 1
+    printed = capsys.readouterr().out
+    assert "the sources changed" in printed and "test_flaky: passed only at the second try" in printed
+    assert "The release tier passed" not in printed
+
+
+def test_a_search_is_reported_with_its_last_commit():
+    scheduler.Scheduler(samples(), 1, Journal("results.json", OLD).record).run()
+    never = Task("fuzz:one", ["true"], [], results.read_single, step="fuzz:fuzz")
+    lines = [line.split(None, 1) for line in Journal("results.json", NEW).describe([*samples(), never])]
+    assert lines == [["true:release", "passed on 11111111"], ["false:release", "failed on 11111111"], ["fuzz:fuzz", "not run"]]
+
+
+def test_only_committed_sources_have_a_tree(tree):
+    assert str(Version.of(tree)) == "an unknown commit" and not Version.of(tree).tree
+    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
+    run_program(*git, "init", cwd=tree)
+    run_program(*git, "commit", "--allow-empty", "--message", "first", cwd=tree)
+    clean = Version.of(tree)
+    (tree / "new").touch()
+    assert clean.tree and Version.of(tree) == Version(clean.commit, "")
+    assert str(Version.of(tree)) == f"{clean.commit[:8]} with uncommitted changes"
 
 
 def test_an_overrun_of_the_budget_warns_and_does_not_fail(capsys):

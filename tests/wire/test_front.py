@@ -171,7 +171,7 @@ def test_it_ends_with_a_killed_server(server):
     wait_until(lambda: has_ended(front) and has_ended(starter))
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_server_that_cannot_start_a_front_exits_with_an_error(server):
     front = front_pid(server)
     os.kill(int(status(front)["PPid"][0]), signal.SIGKILL)

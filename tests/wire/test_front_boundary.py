@@ -175,7 +175,7 @@ def test_the_core_verifies_the_certificate_itself(server, authority, tmp_path):
 
 
 @pytest.mark.parametrize("order, text", [
-    (b"C", "sent an invalid message"), pytest.param(b"H", "stopped responding", marks=pytest.mark.slow)])
+    (b"C", "sent an invalid message"), pytest.param(b"H", "stopped responding", marks=pytest.mark.extended)])
 def test_a_front_that_misbehaves_is_replaced(order, text):
     with hostile_server({}, [{"protocol": "pop3", "address": ANY, "tls": "none"}]) as server:
         with socket.create_connection(server.address("pop3", "none"), timeout=60) as client:

@@ -7,7 +7,7 @@ import pytest
 
 from support.imap import Plain, uids_of
 
-pytestmark = [pytest.mark.asan, pytest.mark.slow]
+pytestmark = [pytest.mark.asan, pytest.mark.extended]
 
 COUNT = 30000  # the flags of all are more than a megabyte, the numbers of every other more than a step writes
 EVERY_OTHER = list(range(1, COUNT + 1, 2))

@@ -150,6 +150,7 @@ def test_without_its_file_the_index_begins_anew(pair):
     indexed(server, MESSAGES)
 
 
+@pytest.mark.extended
 def test_kill_while_the_index_is_made(pair):
     chance = random.Random(SEED + 3)
     server = pair.servers[0]

@@ -24,6 +24,7 @@ def test_sessions_agree_with_a_model(servers, number):
     stress.run(SECONDS, ROUNDS)
 
 
+@pytest.mark.extended
 def test_sessions_of_an_owner_and_a_guest_agree_with_a_model(servers, number):
     server = servers("standard")
     owner, guest = f"stress{number}@example.org", f"guest{number}@example.org"

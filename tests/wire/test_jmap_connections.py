@@ -117,6 +117,7 @@ def all_threads(server):
     return len(list(Path(f"/proc/{server.process.pid}/task").iterdir()))
 
 
+@pytest.mark.extended
 def test_threads_do_not_grow_with_idle_connections():
     with running(users=10) as (server, users), contextlib.ExitStack() as stack:
         at_rest, total = http_threads(server), all_threads(server)

@@ -25,7 +25,7 @@ def large(servers):
     return server, user, fill_listing(server, user, COUNT)
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_hundred_thousand_messages_are_listed(large):
     server, user, rows = large
     with session(server, user, PASSWORD) as client:
@@ -39,7 +39,7 @@ def test_a_hundred_thousand_messages_are_listed(large):
         assert client.err(f"UIDL {COUNT + 1}") == b"-ERR No such message"
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_marks_in_a_large_maildrop(large):
     server, user, rows = large
     marked = sorted(random.Random(1939).sample(range(1, COUNT + 1), 5000))
@@ -60,7 +60,7 @@ def small_window(server):
     return Pop3(server, receive_buffer=4096)
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_client_that_does_not_read_a_listing_holds_up_nobody(large, number):
     server, user, rows = large
     other = make_user(server, f"other-{number}")

@@ -59,6 +59,7 @@ def wait_until(condition):
 
 
 @pytest.mark.parametrize("listener", LISTENERS)
+@pytest.mark.extended
 def test_fifty_megabytes_by_data(server, user, listener):
     message = Generator(51).of_size(5_000_000 if IS_SANITIZED else 50_000_000)
     client = Smtp(server, listener).hello().data(user)
@@ -182,6 +183,7 @@ def test_without_last_nothing_is_stored(server, user):
 # ---- Many ----
 
 
+@pytest.mark.extended
 def test_as_many_recipients_as_rfc_5321_asks(server, number):
     users = [make_user(server, f"many-{number}-{at}") for at in range(100)]
     message = Generator(54).message()

@@ -9,11 +9,10 @@ import subprocess
 
 from support import james, s3
 from support.cassandra import Node, jars
-from support.selection import Selection
 
 from testrun import suites
 from testrun.results import read_build, read_cargo, read_meson, read_pytest, read_single
-from testrun.rotation import Rotation, Share
+from testrun.selection import WHOLE, Share
 from testrun.suites import Step
 from testrun.task import BUILD, ROOT, Task
 
@@ -24,22 +23,21 @@ IN_DEBIAN13 = "tools/in-debian13"
 PROCESSES = {"cassandra": 2, "cli": 3, "clients": 3, "migration": 2, "faults": 2, "hostile": 2, "wire": 2, "outbound": 3}
 # The marks that divide a suite into steps. Other steps of the release build take the whole suite.
 MARKS = {
-    "cassandra:founding": "founding", "cassandra:release": "not founding",
-    "cli:release": "not peer", "cli:peers": "peer",
-    "compatibility:release": "not peer", "compatibility:peers": "peer",
-    "cluster:founding": "founding", "cluster:release": "not founding",
+    "cassandra:founding": "founding and not extended", "cassandra:release": "(not founding or extended)",
+    "cli:release": "not peer and not extended", "cli:extended": "extended and not peer", "cli:peers": "peer",
+    "compatibility:release": "not peer and not extended", "compatibility:extended": "extended and not peer", "compatibility:peers": "peer",
+    "cluster:founding": "founding and not extended", "cluster:release": "(not founding or extended)",
+    **{f"{suite}:release": "not extended" for suite in ("wire", "faults", "simulation")},
+    **{f"{suite}:extended": "extended" for suite in ("wire", "faults", "simulation")},
     "cli:debian13": "not peer", "wire:debian13": "not peer",
     "cassandra:encrypted": "founding", "cluster:encrypted": "founding",
 }  # fmt: skip
-# What `--ci` adds to a command. The table of suites says what each omits.
-CI_ARGUMENTS = {"build:release": ["ci"], "unit:release": ["--no-suite", "unit"], "lint:sources": ["--new"]}
 
 
 @dataclasses.dataclass(frozen=True)
 class Depth:
     """How much of each suite runs."""
 
-    is_fast: bool = False  # without the tests marked `slow`
     is_thorough: bool = False  # with those marked `thorough`, and with every test under each sanitizer
     is_long: bool = False  # with those marked `long`, and with longer loops
 
@@ -84,16 +82,20 @@ def meson_task(name: str, needs: list[str], options: list[str], stall_s: int, en
     return Task(name, prefix_of(kind) + command + options, needs, read_meson, 8 * stall_s, env)
 
 
-def unit_task(kind: str, depth: Depth, node: Node | None) -> Task:
-    """Only one build of a run uses NODE: two builds would share keyspaces, and the driver is not instrumented."""
+def unit_task(kind: str, depth: Depth) -> Task:
     env = sanitizer_env(kind) | ({"POSTHOUSE_TEST_LONG": "1"} if depth.is_long else {})
     stall_s = 900 if depth.is_long or kind == "arm64" else 300
     if kind == "arm64":
         env["POSTHOUSE_TEST_QEMU"] = "1"
-    if kind not in ("release", "coverage") or node is None:
-        return meson_task(f"unit:{kind}", [f"build:{kind}"], ["--num-processes", "2", "--no-suite", "cassandra"], stall_s, env)
-    env["POSTHOUSE_TEST_CASSANDRA"] = f"{node.address}:{node.port}"
-    task = meson_task(f"unit:{kind}", [f"build:{kind}", "cassandra:fetch"], ["--num-processes", "3"], stall_s, env)
+    return meson_task(f"unit:{kind}", [f"build:{kind}"], ["--num-processes", "2", "--no-suite", "cassandra"], stall_s, env)
+
+
+def contract_task(kind: str, depth: Depth, node: Node) -> Task:
+    """Runs the test programs that use Cassandra on NODE. The driver is not instrumented, so no build with a sanitizer does."""
+    env = {"POSTHOUSE_TEST_CASSANDRA": f"{node.address}:{node.port}"} | ({"POSTHOUSE_TEST_LONG": "1"} if depth.is_long else {})
+    # A long run also repeats the encrypted suites, which belong to `unit`, on Cassandra.
+    options = ["--num-processes", "3", *([] if depth.is_long else ["--no-suite", "unit"])]
+    task = meson_task(f"contract:{kind}", [f"build:{kind}", "cassandra:fetch"], options, 900 if depth.is_long else 300, env)
     task.service = node
     return task
 
@@ -110,7 +112,7 @@ def marks_of(step: Step, depth: Depth) -> list[str]:
     if step.build in suites.SANITIZED_BUILDS:
         return ["not unsanitized"] if depth.is_thorough else [step.build]
     marks = ([MARKS[step.name]] if step.name in MARKS else []) + (["not unencrypted"] if step.part == "encrypted" else [])
-    return marks + ([] if depth.is_thorough else ["not thorough"]) + (["not slow"] if depth.is_fast else [])
+    return marks + ([] if depth.is_thorough else ["not thorough"])
 
 
 def pytest_task(step: Step, depth: Depth) -> Task:
@@ -124,7 +126,7 @@ def pytest_task(step: Step, depth: Depth) -> Task:
         task.env["POSTHOUSE_TEST_FRONT"] = "1"
     timeout_s = 900 if step.suite in ("cluster", "drills") else 300  # each test starts several servers or Cassandra nodes
     if kind == "release":
-        task.env["POSTHOUSE_STRESS_SECONDS"] = os.environ.get("POSTHOUSE_STRESS_SECONDS", "4" if depth.is_fast else "10")
+        task.env["POSTHOUSE_STRESS_SECONDS"] = os.environ.get("POSTHOUSE_STRESS_SECONDS", "10")
     if depth.is_long:
         timeout_s = 2400
         task.env |= {"POSTHOUSE_TEST_LONG": "1", "KILLS": "300", "FAULT_STEP": "1", "POSTHOUSE_STRESS_SECONDS": "120"}
@@ -136,7 +138,7 @@ def pytest_task(step: Step, depth: Depth) -> Task:
     ]  # fmt: skip
     if marks := marks_of(step, depth):
         task.command += ["-m", " and ".join(marks)]
-    if step.suite in PROCESSES:
+    if step.suite in PROCESSES and step.part != "founding":  # each process would start its own Cassandra node
         task.command += [f"--numprocesses={PROCESSES[step.suite]}", "--dist=loadfile"]
     if step.suite in ("cassandra", "cluster", "compatibility", "drills"):
         task.needs.append("cassandra:fetch")
@@ -180,18 +182,20 @@ def fuzz_tasks() -> list[Task]:
     return [*tasks, Task("fuzz:sessions", [*command, "sessions"], ["build:asan"], read_single, 300)]
 
 
-def tasks_of(step: Step, depth: Depth, node: Node | None) -> list[Task]:
+def tasks_of(step: Step, depth: Depth, node: Node) -> list[Task]:
     if step.build in suites.PORTS or (step.part == "encrypted" and step.suite != "wire"):
         depth = Depth()  # the long tests vary inputs, not the system or the cipher, and run in the other steps
     if single := {"unit:driver": cargo_task, "checks:debian13": package_names_task}.get(step.name):
         return [single()]
     match step.suite:
         case "lint":
-            return [Task(step.name, ["tools/lint"], [], read_single)]
+            return [Task(step.name, ["tools/lint", *(["--new"] if step.part == "sources" else [])], [], read_single)]
         case "checks":
             return check_tasks()
         case "unit":
-            return [unit_task(step.build, depth, node)]
+            return [unit_task(step.build, depth)]
+        case "contract":
+            return [contract_task(step.build, depth, node)]
         case "simulated":
             variants = {"POSTHOUSE_TEST_LONG": "1"} if depth.is_long else {}
             options = ["--num-processes", "2", "--suite", "simulated"]
@@ -203,30 +207,21 @@ def tasks_of(step: Step, depth: Depth, node: Node | None) -> list[Task]:
     return [pytest_task(step, depth)]
 
 
-def narrow_for_ci(tasks: list[Task], rotation: Rotation, shares: list[Share], is_inverted: bool) -> None:
-    """Restricts TASKS to what this commit's CI run takes, or, if IS_INVERTED, to what it leaves to other turns."""
+def narrow(tasks: list[Task], shares: list[Share]) -> None:
+    """Restricts each task to the parts that its share has taken."""
     by_name = {share.step.name: share for share in shares}
     for task in tasks:
-        if task.name in CI_ARGUMENTS:
-            assert isinstance(task.command, list)
-            task.command += CI_ARGUMENTS[task.name]
-        if task.name == "wire:release":
-            assert isinstance(task.command, list)
-            task.command[task.command.index("-m", task.command.index("pytest")) + 1] += " and not asan"
-        if task.name == "unit:release":
-            assert isinstance(task.command, list)
-            if not is_inverted:  # the inverse of half of the programs on some keyspaces is most of the suite, so it runs whole
-                task.env["POSTHOUSE_TEST_KEYSPACES"] = rotation.keyspaces
-                task.command += ["--suite", f"half{rotation.turn % 2}"]
-        if (share := by_name.get(task.step)) is not None and share.step.rotates:
-            changed = [name for name in share.files if f"tests/{share.step.suite}/{name}" in rotation.changed]
-            is_divided = task.step in suites.KEYSPACE_STEPS
-            files = sorted(share.scheduled | share.added)
-            task.env |= Selection(files, rotation.keyspaces, changed if is_divided else files, is_inverted).environment()
-            task.may_be_empty = is_inverted or not share.scheduled
+        if (share := by_name.get(task.step)) is None or share.parts == [WHOLE] or not share.left_out:
+            continue
+        assert isinstance(task.command, list)
+        if task.read is read_meson:
+            task.command += [f"--no-suite={name}" for name in share.left_out]
+        else:
+            task.command += [f"--ignore=tests/{share.step.suite}/{name}" for name in share.left_out]
+            task.may_be_empty = True
 
 
-def make_tasks(steps: list[Step], depth: Depth, node: Node | None) -> list[Task]:
+def make_tasks(steps: list[Step], depth: Depth, node: Node) -> list[Task]:
     """Returns the tasks of STEPS after the downloads and builds that they need. NODE: Cassandra for the contract suites."""
     tests = []
     for step in steps:

@@ -1,40 +1,82 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Records the tasks that passed, so that --resume can continue a run that failed or was interrupted."""
+"""Records the result of each task with its commit, for --resume and for the report of the searches."""
 
 import dataclasses
 import json
+import pathlib
 import threading
+
+from linting.sources import git
 
 from testrun.task import LOGS, Result, Task
 
 
-class Journal:
-    """A task counts as the same if its command and environment are. The sources may have changed: fixing them is the reason to resume."""
+@dataclasses.dataclass(frozen=True)
+class Version:
+    """The state of the sources."""
 
-    def __init__(self, name: str = "passed.json") -> None:
+    commit: str  # empty without git
+    tree: str  # git's hash of the files; empty if some are not committed
+
+    @staticmethod
+    def of(root: pathlib.Path) -> "Version":
+        commit, tree = (git(root, "rev-parse", "HEAD", "HEAD^{tree}") or "\n\n").splitlines()
+        return Version(commit, tree if git(root, "status", "--porcelain") == "" else "")
+
+    def __str__(self) -> str:
+        return self.commit[:8] + ("" if self.tree else " with uncommitted changes") if self.commit else "an unknown commit"
+
+
+class Journal:
+    """A task counts as the same if its command and environment are.
+
+    An ordinary run resumes with the passes of any version, because a fix is the usual reason to resume. A strict one resumes only with
+    results of its own tree, and with failures too: repeating a failed task would be a second try."""
+
+    def __init__(self, name: str, version: Version, is_strict: bool = False) -> None:
         self.path = LOGS / name
+        self.version = version
+        self.is_strict = is_strict
         self.lock = threading.Lock()
-        self.passed = json.loads(self.path.read_text(encoding="utf-8")) if self.path.exists() else {}
+        self.entries = json.loads(self.path.read_text(encoding="utf-8")) if self.path.exists() else {}
 
     @staticmethod
     def key(task: Task) -> str:
         # The port of the Cassandra node differs between runs.
         return json.dumps([task.name, task.command, {**task.env, "POSTHOUSE_TEST_CASSANDRA": ""}], sort_keys=True)
 
-    def restore(self, task: Task) -> bool:
-        """Gives TASK the result of an earlier run, if it passed there."""
-        if not task.step or (result := self.passed.get(self.key(task))) is None:
-            return False
-        task.result = Result(**result)
-        return True
+    def last(self, task: Task) -> tuple[Version, Result] | None:
+        entry = self.entries.get(self.key(task))
+        return entry and (Version(**entry["version"]), Result(**entry["result"]))
+
+    def restore(self, task: Task) -> Version | None:
+        """Gives TASK the result of an earlier run, if that counts. Returns the version that it ran on."""
+        if (last := self.last(task)) is None:
+            return None
+        version, result = last
+        if version.tree != self.version.tree if self.is_strict else result.failures:
+            return None
+        task.result = result
+        return version
 
     def record(self, task: Task) -> None:
-        """Records whether TASK, which is about to run or has ended, has passed. Builds and downloads always run again."""
+        """Records the result of TASK, or removes the earlier one if it has not run. Builds and downloads always run again."""
         if not task.step or task.is_second:
             return
         with self.lock:
-            self.passed.pop(self.key(task), None)
-            if task.result.passed and not task.result.failures:
-                self.passed[self.key(task)] = dataclasses.asdict(task.result)
-            self.path.with_suffix(".new").write_text(json.dumps(self.passed), encoding="utf-8")
+            self.entries.pop(self.key(task), None)
+            if task.seconds > 0:
+                self.entries[self.key(task)] = {"version": dataclasses.asdict(self.version), "result": dataclasses.asdict(task.result)}
+            self.path.with_suffix(".new").write_text(json.dumps(self.entries), encoding="utf-8")
             self.path.with_suffix(".new").replace(self.path)
+
+    def describe(self, tasks: list[Task]) -> list[str]:
+        """Returns a line for each step of TASKS, with its last result and commit."""
+        outcomes: dict[str, dict[str, None]] = {}
+        for task in (task for task in tasks if task.step):
+            outcome = "not run"
+            if last := self.last(task):
+                version, result = last
+                outcome = f"{'failed' if result.failures else 'passed at the second try' if result.late else 'passed'} on {version}"
+            outcomes.setdefault(task.step, {})[outcome] = None
+        return [f"  {step:24} {'; '.join(texts)}" for step, texts in outcomes.items()]

@@ -4,7 +4,9 @@
 import collections
 import contextlib
 import re
+from collections.abc import Sequence
 
+from testrun.journal import Version
 from testrun.task import ROOT, Task
 
 SLOWEST_TESTS = 10
@@ -52,10 +54,18 @@ def report_costs(tasks: list[Task], budgets: dict[str, int], has_budgets: bool) 
         print("\nSlowest tests:", *(f"{seconds:8.1f} s  {name}" for name, seconds in durations.most_common(SLOWEST_TESTS)), sep="\n")
 
 
-def summarize(tasks: list[Task]) -> int:
-    """Prints the failures and the totals. Returns the exit status of the run."""
+def summarize_release(tasks: list[Task], before: Version, after: Version) -> int:
+    """Summarizes the release tier, which also fails after a pass at the second try, or if the sources changed during the run."""
+    errors = [f"{name}: passed only at the second try" for task in tasks for name in task.result.late]
+    if after.tree != before.tree:
+        errors.append(f"the sources changed during the run, from {before} to {after}")
+    return summarize(tasks, errors, f"The release tier passed on {before}.")
+
+
+def summarize(tasks: list[Task], errors: Sequence[str] = (), success: str = "") -> int:
+    """Prints the failures with ERRORS, or else SUCCESS, and the totals. Returns the exit status of the run."""
     passed = sum(task.result.passed for task in tasks)
-    failures = [name for task in tasks for name in task.result.failures]
+    failures = [name for task in tasks for name in task.result.failures] + list(errors)
     skips = [name for task in tasks for name in task.result.skips]
     for task in tasks:
         if task.result.tail and (task.result.failures or task.result.late):
@@ -64,10 +74,12 @@ def summarize(tasks: list[Task]) -> int:
         print("\nSkipped:\n  " + "\n  ".join(skips))
     late = [name for task in tasks for name in task.result.late]
     if late:
-        print("\nPassed only at the second try:\n  " + "\n  ".join(late))
+        print(f"\n{len(late)} passed only at the second try:\n  " + "\n  ".join(late))
     if failures:
         print("\nFailed:\n  " + "\n  ".join(failures))
     if passed + len(failures) == 0:
         failures.append("nothing ran")
+    if success and not failures:
+        print(f"\n{success}")
     print(f"\n{passed} passed, {len(failures)} failed, {len(skips)} skipped", flush=True)
     return 1 if failures else 0

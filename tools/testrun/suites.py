@@ -3,46 +3,97 @@
 
 import dataclasses
 
-# `make test` runs the first tier, `make test-ci` the second, and `make test-all` all three. .ci/run takes a share of the first two.
-TIERS = ["test", "ci", "all"]
+# `make test` runs the first tier, `make test-ci` the second, `make test-release` the first three, and `make test-all` all four.
+TIERS = ["test", "ci", "release", "all"]
 CI_TIERS = TIERS[:2]
-# Each CI run is one turn, chosen by the commit (rotation.py). A turn is a slot on one of two kinds of keyspace.
-SLOTS = 4
-TURNS = 2 * SLOTS
-LIMIT_S = 5400  # on the sum of the budgets of a turn
-LIMIT_WITH_CHANGES_S = 6200  # on that sum plus the changed tests that run out of turn
+RELEASE_TIERS = TIERS[:3]
+# Limits on sums of budgets, builds included.
+TEST_LIMIT_S = 2000
+RELEASE_LIMIT_S = 12000
+CHANGE_LIMIT_S = 6200  # CI: the required steps, and those that the change affects
+ROTATION_LIMIT_S = 5400  # CI: up to this sum, it adds steps that are not affected
+CHECK_LIMIT_S = 1200  # `make check`, without the build
 SANITIZED_BUILDS = ["asan", "tsan", "fuzz"]
 PORTS = ["debian13", "arm64"]  # builds for other systems
+
+ON_CASSANDRA = (
+    "db/cassandra db/cassandra-driver blob/cassandra store/cluster queue/cassandra task/repair "
+    "mailbox/cluster mailbox/deferred mailbox/lwt mailbox/deleter mailbox/maildrop mailbox/notify"
+)
+ON_SQLITE = "db/sqlite blob/segment blob/format mailbox/local"
+RECOVERY = "task/backup task/check migrate/store admin/recovery app/cli/backup app/cli/restore app/mirror app/storage"
+# The paths whose change affects a step, by step or else by suite. They are below src/ or the root. A suite also covers its own folder.
+# A suite names what it tests, not all that it runs: nearly every test logs in and stores mail.
+COVERS = {
+    "build": "",
+    "unit": "src meson.build tests/fuzz",
+    "unit:driver": "db/cassandra-driver",
+    "contract": "db blob store auth mailbox mailauth queue delivery outbound migrate task admin/operations/scheduler",
+    "simulated": f"{ON_CASSANDRA} tests/simulation",
+    "simulation": f"{ON_CASSANDRA} account mailbox queue admin/account tools/simulating tools/simulate",
+    "cassandra": "db/cassandra db/cassandra-driver blob store account mailbox queue/cassandra migrate/store task admin app/storage",
+    "cluster": f"{ON_CASSANDRA} mailbox/tree admin/account",
+    "james": "blob/james blob/cassandra db/cassandra store account/mapping auth/password mailbox/lwt mailbox/cluster",
+    "cli": f"base http directory account auth delivery acme autoconfig admin api app store {ON_SQLITE} {RECOVERY} mailbox/fts mailbox/user",
+    "cli:peers": "net directory account/directory acme autoconfig api app/setup app/dns packaging/prometheus packaging/fail2ban",
+    "wire": "base net http mime auth mailbox sieve delivery pop3 imap smtp managesieve jmap",
+    "clients": "net auth/sasl pop3 imap smtp managesieve jmap autoconfig tools/run-demo docs/tasks/routing.md",
+    "hostile": "net http mime auth sieve pop3 imap smtp managesieve jmap",
+    "outbound": "dns mailauth milter queue delivery outbound smtp admin/operations/queue app/cli/sendmail",
+    "migration": "migrate app/cli/transfer docs/start/from-postfix-dovecot.md",
+    "compatibility": "db blob store account auth/credential queue migrate/store task/backup admin/core/table api/routes.def app/config "
+    "app/mirror app/storage base/metrics.def",
+    "faults": f"{ON_SQLITE} {RECOVERY} queue",
+    "recovery": f"{ON_SQLITE} {RECOVERY}",
+    "drills": f"{RECOVERY} app/setup debian docs/start/tutorial.md docs/cluster/backup.md docs/tasks/backup.md docs/tasks/restore.md "
+    "docs/tasks/mirror.md docs/tasks/disaster-recovery.md",
+    "isolation": "account auth delivery admin api",
+    "counts": f"{ON_SQLITE} net mailbox delivery pop3 imap jmap docs/internals/costs.md",
+    "directory": "directory account/directory",
+    "recipes": "milter docs/tasks/spam.md docs/tasks/webmail.md",
+    "benchmarks": "bench tools/run-bench",
+    "packaging": "debian packaging/container Containerfile tools/build-deb docs/start/install.md docs/start/container.md",
+    "sqlite": "db/sqlite",
+    "fuzz": "src",
+    "lint": "src bench tests tools",
+    "checks": "src docs",
+    "tools": "tools",
+}
 
 
 @dataclasses.dataclass(frozen=True)
 class Step:
-    """One suite on one build. The part `peers` is the release build, with the tests that are marked `peer`.
+    """One suite on one build. The parts `extended` and `peers` are the release build, with the tests that are marked `extended` or `peer`.
 
     The part `encrypted` is the release build with an encryption key for every store.
     The wire tests run with a front process, except in the part `single`."""
 
     name: str  # SUITE:PART
     tier: str
-    budget_s: int  # CPU seconds, with empty caches and without --long or --thorough; an overrun is a warning
+    budget_s: int  # CPU seconds on a 2 GHz core, with empty caches and without --long or --thorough; an overrun is a warning
     packages: str = ""  # the sections of tools/packages.txt that it needs in addition to build, cassandra and test
-    slot: int | None = None  # CI runs it only in this slot, and any further parts in the next slots
-    parts: int = 1  # CI divides its files into this many parts, and runs one; must divide SLOTS
-    ci_omits: str = ""  # what `--ci` leaves out of it in every turn
-    ci_budget_s: int | None = None  # with `--ci`, if that differs; for a step in parts, of the most expensive one
+    always: bool = False  # CI runs it whole for every change, as it does the first tier
     is_counted: bool = False  # runs on the coverage build in place of the release build
 
     @property
-    def rotates(self) -> bool:
-        return self.parts > 1 or self.slot is not None
+    def covers(self) -> list[str]:
+        return COVERS.get(self.name, COVERS[self.suite]).split()
 
-    def is_due(self, turn: int) -> bool:
-        return self.slot is None or 0 <= turn % SLOTS - self.slot < self.parts
+    def is_covering(self, path: str) -> bool:
+        return any(f"{path}/".startswith((f"{one}/", f"src/{one}/")) for one in self.covers)
 
-    def budget_in_turn(self, turn: int) -> int:
-        if not self.is_due(turn):
-            return 0
-        return self.budget_s if self.ci_budget_s is None else self.ci_budget_s
+    @property
+    def is_required(self) -> bool:
+        return self.always or self.tier == "test"
+
+    @property
+    def is_in_ci(self) -> bool:
+        """CI runs a step of the release tier only if a change affects it, and makes no further build for it."""
+        return self.tier in CI_TIERS or (self.tier == "release" and self.build == "release")
+
+    @property
+    def is_in_check(self) -> bool:
+        return self.tier in CI_TIERS and self.build == "release" and self.suite != "build"
 
     @property
     def suite(self) -> str:
@@ -59,44 +110,55 @@ class Step:
 
 # In the order in which they start. Within a tier the longest come first, so that both processors stay busy to the end.
 STEPS = [
-    Step("build:release", "test", 1040, ci_budget_s=940, ci_omits="the test programs that do not use Cassandra"),
-    Step("unit:release", "test", 1000, ci_budget_s=340, ci_omits="half of the programs that use Cassandra; unit:asan runs all others"),
-    Step("cassandra:founding", "test", 260),
-    Step("cli:release", "test", 850, parts=4, ci_budget_s=300),
+    Step("build:release", "test", 850),
+    Step("cassandra:founding", "test", 200),
+    Step("cli:release", "test", 200),
     Step("cluster:founding", "test", 160),
-    Step("wire:release", "test", 220, ci_budget_s=70, ci_omits="the tests that wire:asan runs"),
-    Step("compatibility:release", "test", 340),
-    Step("faults:release", "test", 160, parts=2, ci_budget_s=95),
-    Step("simulation:release", "test", 150),
-    Step("simulated:release", "test", 40),  # the contract suites on the simulated Cassandra
-    Step("build:asan", "ci", 600),
-    Step("cassandra:release", "ci", 2100, "peers", parts=4, ci_budget_s=600),
-    Step("cluster:release", "ci", 460, "peers", slot=0, parts=2, ci_budget_s=300),
-    Step("wire:asan", "ci", 450),
-    Step("clients:release", "ci", 280, "peers", slot=2),
-    Step("cli:peers", "ci", 260, "peers", slot=3),
-    Step("outbound:release", "ci", 220, "peers", slot=2),
-    Step("lint:sources", "ci", 1000, "lint", ci_budget_s=150, ci_omits="the C and Rust files that are the same as in the lint baseline"),
-    Step("unit:asan", "ci", 260),
-    Step("migration:release", "ci", 130, "peers", slot=1),
-    Step("james:release", "ci", 120, "peers", slot=3),
-    Step("hostile:release", "ci", 110, slot=0),
-    Step("drills:release", "ci", 70, "peers", slot=0),
-    Step("recovery:release", "ci", 60, slot=3),
-    Step("isolation:release", "ci", 25),
-    Step("compatibility:peers", "ci", 40, "peers", slot=1),
-    Step("counts:release", "ci", 20, "peers"),
-    Step("checks:sources", "ci", 70, "lint peers"),
-    Step("tools:sources", "ci", 30, "lint"),
-    Step("build:tsan", "all", 400),
+    Step("wire:release", "test", 140),
+    Step("compatibility:release", "test", 125),
+    Step("unit:release", "test", 110),
+    Step("faults:release", "test", 80),
+    Step("simulation:release", "test", 75),
+    Step("simulated:release", "test", 30),  # the contract suites on the simulated Cassandra
+    Step("build:asan", "ci", 560, always=True),
+    Step("cassandra:release", "ci", 2200, "peers"),
+    Step("cli:extended", "ci", 900),
+    Step("contract:release", "ci", 880),  # the contract suites on a Cassandra node
+    Step("cluster:release", "ci", 480, "peers"),
+    Step("wire:asan", "ci", 370),
+    Step("compatibility:extended", "ci", 320),
+    Step("clients:release", "ci", 280, "peers"),
+    Step("cli:peers", "ci", 260, "peers"),
+    Step("unit:asan", "ci", 220, always=True),
+    Step("outbound:release", "ci", 220, "peers"),
+    Step("migration:release", "ci", 130, "peers"),
+    Step("james:release", "ci", 120, "peers"),
+    Step("hostile:release", "ci", 110),
+    Step("lint:sources", "ci", 100, "lint", always=True),  # without the C and Rust files that are the same as in the lint baseline
+    Step("simulation:extended", "ci", 85),
+    Step("faults:extended", "ci", 75),
+    Step("drills:release", "ci", 70, "peers"),
+    Step("checks:sources", "ci", 70, "lint peers", always=True),
+    Step("recovery:release", "ci", 60),
+    Step("wire:extended", "ci", 45),
+    Step("compatibility:peers", "ci", 40, "peers"),
+    Step("tools:sources", "ci", 30, "lint", always=True),
+    Step("isolation:release", "ci", 25, always=True),
+    Step("counts:release", "ci", 20, "peers", always=True),
+    Step("build:tsan", "release", 350),
+    Step("packaging:release", "release", 1200, "peers deb"),
+    Step("benchmarks:release", "release", 300, "bench"),
+    Step("unit:tsan", "release", 250),
+    Step("recipes:release", "release", 120, "peers recipes"),
+    Step("directory:release", "release", 100, "samba"),
     Step("build:fuzz", "all", 400, "fuzz"),
     Step("build:debian13", "all", 600, "ports"),
     Step("build:arm64", "all", 350, "ports"),
+    Step("cli:asan", "all", 250, "peers"),
+    Step("wire:tsan", "all", 200),
+    Step("unit:driver", "all", 200),
     Step("unit:arm64", "all", 400, "ports"),
-    Step("packaging:release", "all", 1200, "peers deb"),
-    Step("directory:release", "all", 100, "samba"),
-    Step("recipes:release", "all", 120, "peers recipes"),
-    Step("benchmarks:release", "all", 300, "bench"),
+    Step("lint:all", "all", 1300, "lint"),
     Step("cli:encrypted", "all", 1100, "peers"),
     Step("clients:encrypted", "all", 280, "peers"),
     Step("cassandra:encrypted", "all", 260),
@@ -108,13 +170,9 @@ STEPS = [
     Step("recovery:encrypted", "all", 60),
     Step("isolation:encrypted", "all", 25),
     Step("wire:single", "all", 200),
-    Step("cli:asan", "all", 250, "peers"),
     Step("outbound:asan", "all", 150, "peers"),
-    Step("unit:tsan", "all", 300),
     Step("cli:tsan", "all", 200, "peers"),
-    Step("wire:tsan", "all", 200),
     Step("outbound:tsan", "all", 150, "peers"),
-    Step("unit:driver", "all", 200),
     Step("sqlite:current", "all", 200),
     Step("cli:debian13", "all", 550, "ports"),
     Step("unit:debian13", "all", 100, "ports"),
@@ -123,10 +181,8 @@ STEPS = [
     Step("fuzz:fuzz", "all", 250, "fuzz"),
 ]
 SUITES = list(dict.fromkeys(step.suite for step in STEPS if step.suite != "build"))
-# The steps that repeat their cases on several kinds of keyspace. CI runs `deferred` and one other kind.
-KEYSPACE_STEPS = ["unit:release", "cassandra:release"]
-# What `make check` runs, on SQLite and without the tests marked `slow`.
-FAST_STEPS = ["unit:release", "cli:release", "wire:release", "lint:sources", "checks:sources", "tools:sources"]
+# What `make check` runs for every change.
+CHECK_STEPS = ["lint:sources", "checks:sources"]
 # What `make coverage` leaves out. These suites run no product code, count its system calls, or move the binary to other machines.
 UNCOUNTED_SUITES = ["lint", "checks", "tools", "counts", "drills"]
 
@@ -139,11 +195,21 @@ def select(tiers: list[str], only: list[str]) -> list[Step]:
     return [step for step in tests if step in chosen or step.name in only or step.suite in missing]
 
 
+def total_s(tiers: list[str]) -> int:
+    return sum(step.budget_s for step in STEPS if step.tier in tiers)
+
+
 def check_budgets() -> None:
-    """Raises ValueError if the budgets of any turn exceed the limit, so that the error does not depend on the commit."""
-    for turn in range(TURNS):
-        if (total_s := sum(step.budget_in_turn(turn) for step in STEPS if step.tier in CI_TIERS)) > LIMIT_S:
+    """Raises ValueError if the budgets of a tier exceed its limit, or the required steps leave CI too little for its rotation."""
+    required_s = sum(step.budget_s for step in STEPS if step.is_required)
+    sums = [
+        ("`make test`", total_s(TIERS[:1]), TEST_LIMIT_S),
+        ("`make test-release`", total_s(RELEASE_TIERS), RELEASE_LIMIT_S),
+        ("the required steps and a quarter of the others", required_s + (total_s(CI_TIERS) - required_s) // 4, ROTATION_LIMIT_S),
+    ]
+    for what, sum_s, limit_s in sums:
+        if sum_s > limit_s:
             raise ValueError(
-                f"the budgets of CI turn {turn} add up to {total_s} CPU seconds, and the limit is {LIMIT_S}; "
-                "make tests cheaper, or rotate more of them in tools/testrun/suites.py"
+                f"the budgets of {what} add up to {sum_s} CPU seconds, and the limit is {limit_s}; "
+                "make tests cheaper, or move them to a later tier in tools/testrun/suites.py"
             )
