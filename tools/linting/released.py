@@ -6,14 +6,14 @@ import pathlib
 from linting import exempt
 from linting.sources import git
 
-RELEASE = "750df7b3"  # the baseline. Move it only to a commit on which `make lint` has passed.
+RELEASE = "ad687b58"  # the baseline. Move it only to a commit on which `make lint` has passed.
 RULES = {".clang-tidy", "tools/linting/linters.py"}
 
 
 def linted(root: pathlib.Path, languages: dict[str, str], release: str = RELEASE) -> set[str]:
     """Returns the files that are the same as in RELEASE and were not exempt there. Returns none if git lacks it or the rules differ.
 
-    A change of an included file does not count, because two thirds of the sources include the tables of statements and metrics."""
+    A change of an included file does not count, because most sources include the headers of base."""
     listed = git(root, "ls-tree", "-r", "-z", "--name-only", release)
     differences = git(root, "diff", "-z", "--name-only", "--no-renames", release, "--")
     exempt_list = git(root, "show", f"{release}:{exempt.LIST}")
