@@ -240,9 +240,9 @@ foreach layer : layers
         name = folder == layer ? fs.stem(file) : folder + '-' + fs.stem(file)
         program = executable(layer + '-' + name, file, c_args: test_args, dependencies: [test_below, below], link_depends: link_needs)
         timeout = suite == 'contract' ? 900 : 120 # on every engine, one behind the other
-        # CI can run one half of the programs that use a node.
-        half = suite == 'unit' ? [] : ['half@0@'.format(cassandra_programs.length() % 2)]
-        test(layer / name, program, suite: [suite] + half, timeout: timeout)
+        # CI can run some quarters of the programs that use a node.
+        quarter = suite == 'unit' ? [] : ['quarter@0@'.format(cassandra_programs.length() % 4)]
+        test(layer / name, program, suite: [suite] + quarter, timeout: timeout)
         cassandra_programs += suite == 'unit' ? [] : [program]
         contract_programs += suite == 'contract' ? {layer / name: program} : {}
         if layer / name in encrypted_tests

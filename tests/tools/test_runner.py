@@ -269,17 +269,26 @@ def test_the_release_tier_resumes_only_on_its_tree_and_keeps_its_failures():
     assert report.summarize_release(again, OLD, OLD) == 1
 
 
+def test_the_release_tier_records_nothing_after_the_sources_have_changed(tree):
+    changed = Journal("release.json", OLD, True, tree)
+    scheduler.Scheduler(samples(), 1, changed.record).run()
+    assert changed.latest != OLD
+    assert Journal("release.json", OLD, True).restore(samples()[0]) is None
+
+
 def test_a_task_that_starts_again_loses_its_earlier_result():
     scheduler.Scheduler(samples(), 1, Journal("release.json", OLD).record).run()
     Journal("release.json", OLD).record(samples()[0])
     assert Journal("release.json", OLD, is_strict=True).restore(samples()[0]) is None
 
 
-def test_a_second_try_or_a_changed_tree_fails_only_the_release_tier(capsys):
+def test_a_second_try_a_skip_or_a_changed_tree_fails_only_the_release_tier(capsys):
     task = samples()[0]
     task.result = Result(passed=1)
     assert report.summarize_release([task], OLD, NEW) == 1
-    task.result.late = ["test_flaky"]
+    task.result.skips = ["test_absent"]
+    assert report.summarize_release([task], OLD, OLD) == 1
+    task.result = Result(passed=1, late=["test_flaky"])
     assert report.summarize([task]) == 0
     assert report.summarize_release([task], OLD, OLD) == 1
     printed = capsys.readouterr().out

@@ -84,7 +84,9 @@ def test_a_path_is_covered_by_its_folder_only():
         ("src/imap/session.c", "clients:release"),
         ("src/directory/ldap_client.c", "directory:release"),
         ("debian/rules", "packaging:release"),
-        ("docs/tasks/mirror.md", "drills:release"),
+        ("packaging/posthouse.service.in", "drills:release"),
+        ("tests/support/link.py", "cluster:release"),
+        ("tools/james-pom.xml", "james:release"),
         ("tests/james/conftest.py", "james:release"),
         ("tests/support/james.py", "james:release"),
     ],
@@ -93,6 +95,20 @@ def test_ci_runs_the_step_that_covers_a_change_in_every_turn(turn, path, name):
     shares = plan(turn, path)
     assert shares[name].taken and not shares[name].left_out
     assert total_s(shares) <= suites.CHANGE_LIMIT_S
+
+
+@pytest.mark.parametrize(
+    ("path", "name", "part"),
+    [
+        ("docs/tasks/mirror.md", "drills:release", "test_mirror_drills.py"),
+        ("docs/tasks/providers.md", "outbound:release", "test_providers.py"),
+        ("tests/drills/machines.py", "recipes:release", "all"),
+        ("tests/support/sign_in_browser.py", "cli:peers", "test_sign_in_browser.py"),
+        ("tests/conftest.py", "hostile:release", "test_slow.py"),
+    ],
+)
+def test_a_change_affects_the_tests_that_import_or_name_it(path, name, part):
+    assert part in plan(0, path)[name].affected
 
 
 def test_a_changed_test_affects_only_its_own_file():
@@ -118,14 +134,14 @@ def test_a_change_of_everything_runs_a_part_of_each_step_and_says_what_it_leaves
     lines = selection.describe(Change(turn, "base"), list(shares.values()))
     for name, share in shares.items():
         assert any(line.startswith(f"  {name}: warning") for line in lines) == bool(share.affected - share.taken)
-        assert share.taken or share.part_s > 100 or not share.affected, name
+        assert share.taken or share.step.tier == "release" or not share.affected, name
 
 
 def test_make_check_runs_only_affected_steps_and_prefers_files_named_like_the_change():
     def taken(*changed):
         return {name for name, share in plan(0, *changed, is_check=True).items() if share.taken}
 
-    assert taken("CHANGELOG.md") == set(suites.CHECK_STEPS)
+    assert taken("LICENSE") == set(suites.CHECK_STEPS)
     assert taken("src/milter/client.c") == {*suites.CHECK_STEPS, "unit:release", "outbound:release"}
     shares = plan(0, "src/mailbox/user/vault.c", is_check=True)
     assert "test_vault.py" in shares["cassandra:release"].taken and shares["cassandra:release"].left_out
@@ -175,12 +191,12 @@ def test_a_wrong_override_is_named(name, monkeypatch):
         selection.find(ROOT)
 
 
-def test_a_half_of_the_contract_suites_leaves_out_the_other(tmp_path):
+def test_a_share_of_the_contract_suites_leaves_out_the_other_quarters(tmp_path):
     share = plan(0)["contract:release"]
-    share.taken = {"half1"}
+    share.taken = {"quarter1", "quarter2"}
     tasks = commands.make_tasks([share.step], commands.Depth(), Node(tmp_path))
     commands.narrow(tasks, [share])
-    assert tasks[-1].command[-1] == "--no-suite=half0"
+    assert tasks[-1].command[-2:] == ["--no-suite=quarter0", "--no-suite=quarter3"]
 
 
 def test_a_share_runs_only_its_files_which_may_have_no_test_of_the_step(tmp_path, monkeypatch):

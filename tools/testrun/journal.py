@@ -31,12 +31,16 @@ class Journal:
     """A task counts as the same if its command and environment are.
 
     An ordinary run resumes with the passes of any version, because a fix is the usual reason to resume. A strict one resumes only with
-    results of its own tree, and with failures too: repeating a failed task would be a second try."""
+    results of its own tree, and with failures too: repeating a failed task would be a second try. It records nothing more once the
+    sources have changed."""
 
-    def __init__(self, name: str, version: Version, is_strict: bool = False) -> None:
+    def __init__(self, name: str, version: Version, is_strict: bool = False, root: pathlib.Path | None = None) -> None:
+        """ROOT: the sources that must stay at VERSION."""
         self.path = LOGS / name
         self.version = version
         self.is_strict = is_strict
+        self.root = root
+        self.latest = version  # differs once the sources have changed
         self.lock = threading.Lock()
         self.entries = json.loads(self.path.read_text(encoding="utf-8")) if self.path.exists() else {}
 
@@ -61,11 +65,13 @@ class Journal:
 
     def record(self, task: Task) -> None:
         """Records the result of TASK, or removes the earlier one if it has not run. Builds and downloads always run again."""
+        if self.root and task.seconds > 0 and (found := Version.of(self.root)).tree != self.version.tree:
+            self.latest = found
         if not task.step or task.is_second:
             return
         with self.lock:
             self.entries.pop(self.key(task), None)
-            if task.seconds > 0:
+            if task.seconds > 0 and self.latest == self.version:
                 self.entries[self.key(task)] = {"version": dataclasses.asdict(self.version), "result": dataclasses.asdict(task.result)}
             self.path.with_suffix(".new").write_text(json.dumps(self.entries), encoding="utf-8")
             self.path.with_suffix(".new").replace(self.path)

@@ -55,8 +55,9 @@ def report_costs(tasks: list[Task], budgets: dict[str, int], has_budgets: bool) 
 
 
 def summarize_release(tasks: list[Task], before: Version, after: Version) -> int:
-    """Summarizes the release tier, which also fails after a pass at the second try, or if the sources changed during the run."""
+    """Summarizes the release tier, which also fails after a skip or a pass at the second try, or if the sources changed during the run."""
     errors = [f"{name}: passed only at the second try" for task in tasks for name in task.result.late]
+    errors += [f"{name}: skipped" for task in tasks for name in task.result.skips]
     if after.tree != before.tree:
         errors.append(f"the sources changed during the run, from {before} to {after}")
     return summarize(tasks, errors, f"The release tier passed on {before}.")

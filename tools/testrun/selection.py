@@ -10,7 +10,7 @@ import time
 
 from linting.sources import git
 
-from testrun import suites
+from testrun import suites, users
 from testrun.suites import Step
 
 SUBMISSION_SECONDS = 3 * 3600  # commits that precede HEAD by less than this count as one change
@@ -74,25 +74,22 @@ def find(root: pathlib.Path, is_latest: bool = False) -> Change:
 
 def parts_of(root: pathlib.Path, step: Step) -> list[str]:
     if step.suite == "contract":
-        return ["half0", "half1"]
+        return [f"quarter{number}" for number in range(4)]
     files = sorted(path.name for path in (root / "tests" / step.suite).glob("test_*.py"))
     # The suites of the release tier spend most of their time on one set-up.
     return files if files and step.tier in suites.CI_TIERS else [WHOLE]
 
 
-def affected_parts(root: pathlib.Path, step: Step, parts: list[str], paths: frozenset[str]) -> set[str]:
-    """Returns all parts if the step covers a changed path, and otherwise those that changed or import a changed module of tests/support."""
+def affected_parts(root: pathlib.Path, step: Step, parts: list[str], paths: frozenset[str], used: set[str]) -> set[str]:
+    """Returns all parts if the step covers one of the changed PATHS, and otherwise the test files that are in USED."""
     folder = f"tests/{step.suite}/"
-    own = {path.removeprefix(folder) for path in paths if path.startswith(folder) and not path.endswith(".md")}
     sources = [path for path in paths if step.suite in ("unit", "contract", "simulated") or not UNIT_TEST.match(path)]
-    if any(map(step.is_covering, sources)) or any(not name.startswith("test_") for name in own):
+    data = [path for path in paths if path.startswith(folder) and not path.endswith((".py", ".md"))]
+    fixtures = {f"{folder}conftest.py", "tests/conftest.py", "tests/pytest.ini"} if (root / folder).is_dir() else set()
+    if any(map(step.is_covering, sources)) or data or used & fixtures:
         return set(parts)
-    users = set()
-    if modules := "|".join(re.escape(found[1]) for path in paths if (found := re.match(r"tests/support/([^./]+)", path))):
-        imports = re.compile(rf"^from support(\.| import .*\b)({modules})\b", re.M)
-        users = {path.name for path in (root / folder).glob("*.py") if imports.search(path.read_text(encoding="utf-8"))}
-    tests = {name for name in own | users if (root / folder / name).exists()}
-    return tests if tests <= set(parts) else set(parts)
+    tests = {path.removeprefix(folder) for path in used if path.startswith(f"{folder}test_")}
+    return {WHOLE} if tests and parts == [WHOLE] else tests & set(parts)
 
 
 def words(path: str) -> set[str]:
@@ -140,12 +137,13 @@ def take_rotation(shares: list[Share], turn: int, room_s: float) -> None:
 def plan(root: pathlib.Path, change: Change, is_check: bool = False) -> list[Share]:
     """Returns a share for each step that CI, or `make check`, can run. For CI, that includes the builds."""
     suites.check_budgets()
+    used = users.find(root, change.paths)
     shares = []
     for step in suites.STEPS:
         if step.is_in_check if is_check else step.is_in_ci:
             is_required = step.name in suites.CHECK_STEPS if is_check else step.is_required
             parts = [WHOLE] if is_required else parts_of(root, step)
-            affected = affected_parts(root, step, parts, change.paths)
+            affected = affected_parts(root, step, parts, change.paths, used)
             shares.append(Share(step, parts, affected, is_required, {WHOLE} if is_required else set()))
 
     def room_s(limit_s: int) -> int:

@@ -22,37 +22,38 @@ ON_CASSANDRA = (
 )
 ON_SQLITE = "db/sqlite blob/segment blob/format mailbox/local"
 RECOVERY = "task/backup task/check migrate/store admin/recovery app/cli/backup app/cli/restore app/mirror app/storage"
-# The paths whose change affects a step, by step or else by suite. They are below src/ or the root. A suite also covers its own folder.
+# The paths whose change affects a step, by step or else by suite. They are below src/ or the root. users.py finds the tests that use a
+# changed module or manual page.
 # A suite names what it tests, not all that it runs: nearly every test logs in and stores mail.
 COVERS = {
     "build": "",
     "unit": "src meson.build tests/fuzz",
     "unit:driver": "db/cassandra-driver",
-    "contract": "db blob store auth mailbox mailauth queue delivery outbound migrate task admin/operations/scheduler",
-    "simulated": f"{ON_CASSANDRA} tests/simulation",
+    "contract": "meson.build db blob store auth mailbox mailauth queue delivery outbound migrate task admin/operations/scheduler",
+    "simulated": f"{ON_CASSANDRA} db tests/simulation",
     "simulation": f"{ON_CASSANDRA} account mailbox queue admin/account tools/simulating tools/simulate",
-    "cassandra": "db/cassandra db/cassandra-driver blob store account mailbox queue/cassandra migrate/store task admin app/storage",
-    "cluster": f"{ON_CASSANDRA} mailbox/tree admin/account",
+    "cassandra": "db blob store account mailbox queue/cassandra migrate/store task pop3 imap jmap admin app/storage",
+    "cluster": f"{ON_CASSANDRA} mailbox/tree task/rekey.c pop3 admin/account",
     "james": "blob/james blob/cassandra db/cassandra store account/mapping auth/password mailbox/lwt mailbox/cluster",
-    "cli": f"base http directory account auth delivery acme autoconfig admin api app store {ON_SQLITE} {RECOVERY} mailbox/fts mailbox/user",
-    "cli:peers": "net directory account/directory acme autoconfig api app/setup app/dns packaging/prometheus packaging/fail2ban",
+    "cli": "base http db blob store directory account auth mailbox/fts mailbox/local mailbox/user sieve delivery migrate/store task acme "
+    "autoconfig admin api app packaging",
+    "cli:peers": "net directory account/directory sieve acme autoconfig api app/setup app/dns packaging/prometheus packaging/fail2ban",
     "wire": "base net http mime auth mailbox sieve delivery pop3 imap smtp managesieve jmap",
-    "clients": "net auth/sasl pop3 imap smtp managesieve jmap autoconfig tools/run-demo docs/tasks/routing.md",
+    "clients": "net auth/sasl pop3 imap smtp managesieve jmap autoconfig tools/run-demo",
     "hostile": "net http mime auth sieve pop3 imap smtp managesieve jmap",
     "outbound": "dns mailauth milter queue delivery outbound smtp admin/operations/queue app/cli/sendmail",
-    "migration": "migrate app/cli/transfer docs/start/from-postfix-dovecot.md",
+    "migration": "migrate app/cli/transfer",
     "compatibility": "db blob store account auth/credential queue migrate/store task/backup admin/core/table api/routes.def app/config "
     "app/mirror app/storage base/metrics.def",
-    "faults": f"{ON_SQLITE} {RECOVERY} queue",
+    "faults": f"db {ON_SQLITE} {RECOVERY} queue",
     "recovery": f"{ON_SQLITE} {RECOVERY}",
-    "drills": f"{RECOVERY} app/setup debian docs/start/tutorial.md docs/cluster/backup.md docs/tasks/backup.md docs/tasks/restore.md "
-    "docs/tasks/mirror.md docs/tasks/disaster-recovery.md",
+    "drills": f"{RECOVERY} app/setup debian packaging",
     "isolation": "account auth delivery admin api",
-    "counts": f"{ON_SQLITE} net mailbox delivery pop3 imap jmap docs/internals/costs.md",
+    "counts": "net db blob/segment mailbox delivery pop3 imap jmap",
     "directory": "directory account/directory",
-    "recipes": "milter docs/tasks/spam.md docs/tasks/webmail.md",
+    "recipes": "milter",
     "benchmarks": "bench tools/run-bench",
-    "packaging": "debian packaging/container Containerfile tools/build-deb docs/start/install.md docs/start/container.md",
+    "packaging": "debian packaging meson.build Containerfile tools/build-deb",
     "sqlite": "db/sqlite",
     "fuzz": "src",
     "lint": "src bench tests tools",
@@ -112,13 +113,13 @@ class Step:
 STEPS = [
     Step("build:release", "test", 850),
     Step("cassandra:founding", "test", 200),
-    Step("cli:release", "test", 200),
+    Step("cli:release", "test", 230),
     Step("cluster:founding", "test", 160),
-    Step("wire:release", "test", 140),
-    Step("compatibility:release", "test", 125),
-    Step("unit:release", "test", 110),
+    Step("wire:release", "test", 155),
+    Step("compatibility:release", "test", 110),
+    Step("unit:release", "test", 100),
     Step("faults:release", "test", 80),
-    Step("simulation:release", "test", 75),
+    Step("simulation:release", "test", 50),
     Step("simulated:release", "test", 30),  # the contract suites on the simulated Cassandra
     Step("build:asan", "ci", 560, always=True),
     Step("cassandra:release", "ci", 2200, "peers"),
