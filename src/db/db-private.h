@@ -89,6 +89,7 @@ enum { PH_LIST_PLACES = 16384, PH_DB_OPTIONAL_TABLES_MAX = 32 };
 struct ph_db {
     const struct ph_db_engine *engine;
     const struct ph_clock *clock;
+    struct ph_evidence *evidence;                                    /* evidence.h */
     struct ph_reserve *reserve;                                      /* reserve.h; NULL: none */
     const struct ph_cipher *cipher;                                  /* encryption.h */
     _Atomic(struct ph_date_guard *) date_guard;                      /* trusted_date.h; NULL: not loaded */

@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/path_error.h"
+#include "db/evidence.h"
 #include "db/sqlite/engine.h"
 #include "db/sqlite/page_cache.h"
 
@@ -169,6 +170,7 @@ static void close_engine(struct ph_db *db)
     if (engine->lock_fd >= 0) {
         close(engine->lock_fd);
     }
+    ph_evidence_free(&db->evidence);
     free(engine->path);
     free(engine);
 }
@@ -352,6 +354,7 @@ int ph_sqlite_open(const struct ph_sqlite_options *options, struct ph_db **out_d
     struct ph_sqlite *engine = ph_zalloc(sizeof *engine);
     engine->db.engine = &functions;
     engine->db.clock = options->clock;
+    engine->db.evidence = ph_evidence_new(options->log, NULL);
     engine->path = path_in(options->directory, "posthouse.db");
     engine->lock_fd = lock_fd;
     engine->writer.db = &engine->db;
