@@ -12,6 +12,7 @@
 #include "db/db-private.h"
 #include "db/encrypted_values.h"
 #include "db/encryption.h"
+#include "db/evidence.h"
 #include "db/james_tables.h"
 #include "db/optional.h"
 #include "db/restored.h"
@@ -146,6 +147,11 @@ void ph_db_remote_stats(struct ph_db *db, struct ph_db_remote_stats *out_stats)
 size_t ph_db_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max)
 {
     return db->engine->datacenters != NULL ? db->engine->datacenters(db, out_ids, max) : 0;
+}
+
+struct ph_evidence *ph_db_evidence(const struct ph_db *db)
+{
+    return db->evidence;
 }
 
 unsigned ph_db_request_timeout_ms(const struct ph_db *db)

@@ -10,6 +10,7 @@
 #include "db/cassandra/removals.h"
 #include "db/cassandra/schema.h"
 #include "db/cassandra/upgrade_watch.h"
+#include "db/evidence.h"
 #include "db/optional.h"
 
 static void set_companion(struct ph_db *db, const struct ph_db_companion *companion)
@@ -92,6 +93,7 @@ static void close_engine(struct ph_db *db)
     ph_cond_fini(&engine->is_idle);
     pthread_mutex_destroy(&engine->lock);
     free((char *)(uintptr_t)engine->keyspace.name);
+    ph_evidence_free(&engine->db.evidence);
     free(engine);
 }
 
@@ -226,6 +228,7 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     }
     struct ph_cassandra *engine = ph_zalloc(sizeof *engine);
     engine->db.clock = options->clock;
+    engine->db.evidence = ph_evidence_new(options->log, NULL);
     engine->db.request_timeout_ms = driver.request_timeout_ms;
     engine->log = options->log;
     engine->session = session;
