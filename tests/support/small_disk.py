@@ -8,9 +8,15 @@ import subprocess
 
 from support.process import WITH_US
 
+# The options of mkfs and of mount. Btrfs keeps one copy of each block, and stores small files in blocks too.
+LOOP_KINDS = {
+    "ext4": (["-m", "0", "-b", "4096"], "loop"),
+    "btrfs": (["--mixed", "--data", "single", "--metadata", "single", "--sectorsize", "4096"], "loop,max_inline=0"),
+}
+
 
 class SmallDisk:
-    """Mounts a tmpfs, or ext4 on a loop device (needs root), on `directory`. Only commands run with `prefix` see the
+    """Mounts a tmpfs, or ext4 or Btrfs on a loop device (needs root), on `directory`. Only commands run with `prefix` see the
     mount; the test reaches it as `path`. The mount disappears with the last process in the namespace."""
 
     def __init__(self, directory, size, kind="tmpfs"):
@@ -18,10 +24,12 @@ class SmallDisk:
         if kind == "tmpfs":
             source = ["-t", "tmpfs", "-o", f"size={size}", "tmpfs"]
         else:
-            image = directory.with_name("disk.img")
-            subprocess.run([f"/sbin/mkfs.{kind}", "-q", "-m", "0", "-b", "4096", image, f"{size >> 10}k"], check=True,
-                           capture_output=True)
-            source = ["-o", "loop", image]
+            self.image = directory.with_name(f"{directory.name}.img")
+            with open(self.image, "wb") as image:
+                image.truncate(size)
+            format_options, mount_options = LOOP_KINDS[kind]
+            subprocess.run([f"/sbin/mkfs.{kind}", "-q", *format_options, self.image], check=True, capture_output=True)
+            source = ["-o", mount_options, self.image]
         self.holder = subprocess.Popen(
             [*WITH_US, "unshare", *([] if is_root else ["--map-root-user"]), "--mount", "--propagation", "private",
              "sh", "-c", 'mount "$@" "$0" && chmod 700 "$0" && echo mounted && exec cat', directory, *source],
