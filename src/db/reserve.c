@@ -17,6 +17,7 @@
 
 #include "base/mem.h"
 #include "db/db-private.h"
+#include "db/plan_notes.h"
 
 enum {
     FILE_SYSTEM_SHARE = 8, /* the reserve is at most one part in this many */
@@ -185,26 +186,17 @@ void ph_reserve_listen(struct ph_reserve *reserve, void (*on_full)(void *ctx), v
     }
 }
 
-/* The permission is a hook that does nothing, and is recognized by its function. */
-static void allow(struct ph_plan *plan, struct ph_plan_hook *hook)
-{
-    (void)plan;
-    (void)hook;
-}
+/* The kind of the note that gives a plan the permission. */
+static const char permission = 0;
 
 void ph_reserve_allow(struct ph_plan *plan)
 {
-    const struct ph_plan_hook hook = {.run = allow};
-    ph_plan_hook_add(plan, ph_arena_copy(plan->arena, &hook, sizeof hook));
+    ph_plan_note_set(plan, &permission, PH_BYTES(""), plan);
 }
 
 bool ph_reserve_is_allowed(const struct ph_plan *plan)
 {
-    const struct ph_plan_hook *hook = plan->hooks;
-    while (hook != NULL && hook->run != allow) {
-        hook = hook->next;
-    }
-    return hook != NULL;
+    return ph_plan_note_get(plan, &permission, PH_BYTES("")) != NULL;
 }
 
 enum ph_space ph_reserve_space(struct ph_reserve *reserve)

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "db/plan_notes.h"
 #include "db/statement_ids.h"
 
 /* ---- Segments ---- */
@@ -166,18 +167,20 @@ int ph_blob_places_get(struct ph_db *db, const struct ph_uuid *const *ids, unsig
     return result;
 }
 
-/* One statement counts all that a plan puts into a segment. It is among the first of the plan. */
+/* One statement counts all that a plan puts into a segment. */
 static void add_live(struct ph_plan *plan, const struct ph_uuid *id, const struct ph_blob_place *place)
 {
-    for (struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
-        if (entry->stmt == PH_STMT_SEGMENT_FILL && entry->params[0].i64 == place->segment) {
-            entry->params[1].i64 += (int64_t)place->length;
-            return;
-        }
+    const void *kind = ph_stmt_info(PH_STMT_SEGMENT_FILL);
+    const struct ph_bytes key = ph_bytes_of(&place->segment, sizeof place->segment);
+    struct ph_plan_entry *entry = ph_plan_note_get(plan, kind, key);
+    if (entry != NULL) {
+        entry->params[1].i64 += (int64_t)place->length;
+        return;
     }
     /* No change: the segment is being emptied by now, because this plan took longer than anybody should. */
-    ph_plan_require(plan, PH_EUNAVAILABLE, PH_STAGE_CONTENT, PH_STMT_SEGMENT_FILL, ph_i64(place->segment),
-                    ph_i64((int64_t)place->length), ph_uuid_value(id));
+    entry = ph_plan_require(plan, PH_EUNAVAILABLE, PH_STAGE_CONTENT, PH_STMT_SEGMENT_FILL,
+                            ph_i64(place->segment), ph_i64((int64_t)place->length), ph_uuid_value(id));
+    ph_plan_note_set(plan, kind, key, entry);
 }
 
 void ph_blob_row_add(struct ph_plan *plan, const struct ph_uuid *id, const struct ph_blob_place *place,

@@ -7,6 +7,7 @@
  */
 #include "base/local.h"
 #include "db/optional.h"
+#include "db/plan_notes.h"
 #include "db/statement_ids.h"
 #include "mailbox/changes/log-private.h"
 
@@ -94,17 +95,18 @@ static void finish(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
 
 static struct entry *entry_of(struct ph_change_log *log, struct ph_plan *plan, const struct ph_uuid *account)
 {
-    for (struct ph_plan_hook *hook = plan->hooks; hook != NULL; hook = hook->next) {
-        if (hook->run == add_rows && ph_uuid_eq(&((struct entry *)hook)->account, account)) {
-            return (struct entry *)hook;
-        }
+    const struct ph_bytes key = ph_bytes_of(account, sizeof *account);
+    struct entry *entry = ph_plan_note_get(plan, log, key);
+    if (entry != NULL) {
+        return entry;
     }
     /* The plan may be submitted from a completion, which must not block. */
     ph_db_make_ready(log->mailboxes->db, PH_STMT_CHANGE_LOG_PUT);
     ph_db_make_ready(log->mailboxes->db, PH_STMT_CHANGE_LOG_DONE);
-    struct entry *entry = ph_arena_alloc(plan->arena, sizeof *entry);
+    entry = ph_arena_alloc(plan->arena, sizeof *entry);
     *entry = (struct entry){.hook = {.run = add_rows, .done = finish}, .log = log, .account = *account};
     ph_plan_hook_add(plan, &entry->hook);
+    ph_plan_note_set(plan, log, key, entry);
     return entry;
 }
 

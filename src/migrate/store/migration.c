@@ -5,6 +5,7 @@
 
 #include "account/guards.h"
 #include "base/local.h"
+#include "db/plan_notes.h"
 #include "mailbox/cluster/backend.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/selection.h"
@@ -89,7 +90,7 @@ int ph_migration_ask_list(struct ph_migration *m, enum ph_request_kind kind, int
 /* All entries get one stage, so that they run in the order in which separate plans would have. */
 static void append_plan(struct ph_plan *commit, const struct ph_plan *plan)
 {
-    assert(plan->hooks == NULL);
+    assert(!ph_plan_has_hooks(plan));
     for (unsigned stage = 0; stage < PH_STAGE_COUNT; stage++) {
         for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
             if ((unsigned)entry->stage == stage) {

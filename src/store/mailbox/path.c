@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/path.h"
 
+#include "db/plan_notes.h"
 #include "db/statement_ids.h"
 #include "store/cluster/walk.h"
 
@@ -162,16 +163,16 @@ int ph_store_mailbox_walk(struct ph_db *db, int64_t after, ph_mailbox_walk_each 
     return walk(db, PH_STMT_MAILBOX_WALK, after, each, ctx, err);
 }
 
+static struct ph_bytes key_of(const struct ph_mailbox_row *row)
+{
+    return ph_bytes_of(&row->id, sizeof row->id);
+}
+
 static bool is_planned(const struct ph_plan *plan, ph_stmt_id path, const struct ph_mailbox_row *row)
 {
-    for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
-        if (entry->stmt == path && ph_uuid_eq(&entry->params[2].uuid, &row->id) &&
-            ph_bytes_eq(entry->params[0].bytes, row->user) &&
-            ph_bytes_eq(entry->params[1].bytes, row->name)) {
-            return true;
-        }
-    }
-    return false;
+    const struct ph_plan_entry *entry = ph_plan_note_get(plan, ph_stmt_info(path), key_of(row));
+    return entry != NULL && ph_bytes_eq(entry->params[0].bytes, row->user) &&
+           ph_bytes_eq(entry->params[1].bytes, row->name);
 }
 
 /* Writes a name once per plan. In profile lwt, the inserts for the messages of a batch would compete for one row.
@@ -182,8 +183,10 @@ static void add(struct ph_plan *plan, ph_stmt_id path, const struct ph_mailbox_r
     if (if_exists != PH_ECONFLICT && is_planned(plan, path, row)) {
         return;
     }
-    ph_plan_require(plan, if_exists, PH_STAGE_TRUTH, path, ph_text(row->user), ph_text(row->name),
-                    ph_uuid_value(&row->id), ph_i64(row->uid_validity));
+    struct ph_plan_entry *entry =
+        ph_plan_require(plan, if_exists, PH_STAGE_TRUTH, path, ph_text(row->user), ph_text(row->name),
+                        ph_uuid_value(&row->id), ph_i64(row->uid_validity));
+    ph_plan_note_set(plan, ph_stmt_info(path), key_of(row), entry);
     if (written_us == 0) {
         ph_store_mailbox_set_by_id(plan, row);
     } else {
