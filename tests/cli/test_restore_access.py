@@ -297,14 +297,16 @@ def test_a_hold_that_the_store_refuses_is_not_claimed(site):
     assert "schema finalize" in entry["error"]
 
 
+@pytest.mark.peer
 def test_no_server_starts_until_the_revocations_are_kept(site):
     site.run("token", "create", "ci", "--scope", "all")
     backup(site)
     site.run("token", "revoke", "ci")
-    site.server.prefix = ["env", f"TMPDIR={site.backups}/missing"]
+    site.server.prefix = ["strace", "-E", "LSAN_OPTIONS=detect_leaks=0", "-f", "-o", "/dev/null", "-e", "trace=sendfile",
+                          "-e", "inject=sendfile:error=ENOSPC"]  # TMPDIR fills up after the check
     code, _, _ = attempt(site, KEEP)
     site.server.prefix = []
-    assert code == 69
+    assert code == 75
     assert "a restore was interrupted" in site.refusal("serve")
     assert entries(restore(site, KEEP), kept=True) == ["token ci: revoked"]
     assert (tokens(site), len(list(site.server.data_dir.glob("before-restore-*")))) == ([], 1)

@@ -34,7 +34,7 @@ struct ph_site_restore_options {
     const char *root;        /* an existing directory below which all paths are placed; NULL: "/" */
     const char *config_path; /* where the configuration file goes; NULL: to its recorded path */
     bool skips_config;
-    bool replaces; /* files with other content */
+    bool replaces; /* files with other content, except working links */
     bool is_dry_run;
     void (*report)(void *ctx, const char *path, enum ph_site_file_outcome outcome);
     void *ctx;

@@ -154,7 +154,16 @@ static int walk(const struct pass *pass, const char *path, size_t len, int *out_
 
 /* ---- Files ---- */
 
-static enum ph_site_file_outcome outcome_for(const struct pass *pass, const char *whole,
+/* Another program, such as certbot, maintains the file behind such a link. */
+static bool is_working_link(const char *path, const struct stat *info)
+{
+    struct stat target;
+    return S_ISLNK(info->st_mode) && stat(path, &target) == 0 && S_ISREG(target.st_mode) &&
+           target.st_size > 0;
+}
+
+/* The configuration replaces even a working link, because it names the data directory that the store returns to. */
+static enum ph_site_file_outcome outcome_for(const struct pass *pass, const json_t *entry, const char *whole,
                                              struct ph_bytes content)
 {
     struct stat info;
@@ -167,6 +176,9 @@ static enum ph_site_file_outcome outcome_for(const struct pass *pass, const char
     ph_buf_wipe(&present);
     if (is_same) {
         return PH_SITE_FILE_SAME;
+    }
+    if (!is_config(entry) && is_working_link(whole, &info)) {
+        return PH_SITE_FILE_KEPT;
     }
     return pass->options->replaces && (S_ISREG(info.st_mode) || S_ISLNK(info.st_mode)) ? PH_SITE_FILE_REPLACED
                                                                                        : PH_SITE_FILE_KEPT;
@@ -261,7 +273,7 @@ static int restore_file(const struct pass *pass, const json_t *entry, size_t ind
     } else {
         char whole[2 * PATH_MAX];
         (void)snprintf(whole, sizeof whole, "%s%s", pass->root, path);
-        const enum ph_site_file_outcome outcome = outcome_for(pass, whole, ph_buf_view(&content));
+        const enum ph_site_file_outcome outcome = outcome_for(pass, entry, whole, ph_buf_view(&content));
         if (outcome == PH_SITE_FILE_WRITTEN || outcome == PH_SITE_FILE_REPLACED) {
             PH_TRY(place(pass, entry, path, ph_buf_view(&content), outcome == PH_SITE_FILE_REPLACED));
         }

@@ -156,6 +156,11 @@ int ph_backup_add_store(const struct ph_backup_options *options, const json_t *b
 int ph_backup_add_extra(const struct ph_backup_options *options, const json_t *before, json_t *manifest,
                         struct ph_backup_counts *counts, struct ph_error *err) PH_MUST_USE;
 
+/* ---- target.c ---- */
+
+/* Removes the files of an interrupted unpacking from TARGET, which holds no store. */
+int ph_backup_clear_target(const char *target, struct ph_error *err) PH_MUST_USE;
+
 /* ---- prune.c ---- */
 
 /* Takes the lock of writers. The caller closes *OUT_FD unless it is -1, also after a failure. */

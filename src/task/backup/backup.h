@@ -176,6 +176,19 @@ enum { PH_BACKUP_ASIDE_NAME_BYTES = 64 };
 int ph_backup_set_aside(const char *target, bool is_dry_run, char out_name[PH_BACKUP_ASIDE_NAME_BYTES],
                         struct ph_error *err) PH_MUST_USE;
 
+/* Removes an unfinished restore from TARGET, and moves the store in its subdirectory NAME back. */
+int ph_backup_put_back(const char *target, const char *name, struct ph_error *err) PH_MUST_USE;
+
+/* What a restore writes besides the generation's files. */
+struct ph_restore_needs {
+    bool is_store_only;    /* it leaves out the history */
+    bool keeps_mail;       /* it adds the newer mail of the store in the target */
+    const char *temporary; /* the directory where it copies that store to read it; NULL: it does not */
+};
+/* Checks, without writing, that TARGET can be written and that all file systems have the space. PH_EFULL names what is needed. */
+int ph_backup_check_restore(const char *directory, const char *generation, const char *target,
+                            const struct ph_restore_needs *needs, struct ph_error *err) PH_MUST_USE;
+
 /* No server starts on TARGET between these two calls (PH_RESTORED_UNFINISHED in db/restored.h). Both are durable. */
 int ph_backup_mark_unfinished(const char *target, const char *generation, struct ph_error *err) PH_MUST_USE;
 int ph_backup_mark_finished(const char *target, struct ph_error *err) PH_MUST_USE;

@@ -252,18 +252,12 @@ static int sync_folder(struct restoration *r, const char *name)
 /* Makes TARGET an empty directory with the mark in it. */
 static int prepare(struct restoration *r)
 {
-    /* What an interrupted restore leaves. The mark goes last: no server opens the database while it exists. */
-    static const char *const leftovers[] = {DATABASE, "segments", "history", MARK};
-    struct ph_backup_path path;
     int result = ph_backup_make_directory(r->target, r->err);
     if (result == PH_OK && stat(r->target, &r->owner) != 0) {
         result = fail_path(r, r->target);
     }
     result = result == PH_OK ? ph_backup_check_target(r->target, r->err) : result;
-    for (size_t i = 0; i < sizeof leftovers / sizeof leftovers[0] && result == PH_OK; i++) {
-        result = ph_backup_join(&path, r->err, r->target, leftovers[i]);
-        result = result == PH_OK ? ph_backup_remove_tree(path.text, r->err) : result;
-    }
+    result = result == PH_OK ? ph_backup_clear_target(r->target, r->err) : result;
     result = result == PH_OK ? make_folder(r, MARK) : result;
     return result == PH_OK ? make_folder(r, "segments") : result;
 }

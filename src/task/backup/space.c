@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A backup on the store's own file system: the space that it must leave, and the hard links of earlier releases.
+ * Disk space: what a restore needs, what a backup must leave on the store's file system, and the hard links of earlier releases.
  *
  * Those releases linked full segments instead of copying them. A write to the store's file then also changes the backup, and
  * removing the store's file frees nothing. Replacing the links takes space, so it continues only while plenty remains.
@@ -9,12 +9,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "task/backup/backup-private.h"
 
@@ -123,6 +125,114 @@ int ph_backup_take_file(const struct ph_backup_options *options, struct ph_backu
         close(fd);
     }
     return result;
+}
+
+/* ---- A restore ---- */
+
+/* For directories, the write-ahead log and the first new segment. */
+enum { RESTORE_SLACK_BYTES = 2 << 20, BLOCK_BYTES = 4096 };
+
+static uint64_t bytes_below(const char *directory, const char *name)
+{
+    struct ph_backup_path path;
+    return ph_backup_join(&path, NULL, directory, name) == PH_OK ? ph_backup_tree_bytes(path.text) : 0;
+}
+
+/* Estimates from the sizes of its files what the store in TARGET has gained since the generation. */
+struct growth {
+    uint64_t bytes;
+    uint64_t open_bytes; /* of the last two segments, which may be open */
+};
+
+static int is_segment(const struct dirent *entry)
+{
+    return strstr(entry->d_name, ".seg") != NULL;
+}
+
+static uint64_t gain_of(const json_t *sizes, const char *name, uint64_t bytes)
+{
+    const uint64_t saved = (uint64_t)ph_json_number(sizes, name);
+    return bytes > saved ? bytes - saved : 0;
+}
+
+static struct growth measure_growth(const char *target, const json_t *sizes)
+{
+    struct growth growth = {gain_of(sizes, PH_BACKUP_DATABASE, bytes_below(target, PH_BACKUP_DATABASE))};
+    struct ph_backup_path path;
+    struct dirent **entries = NULL;
+    const int count = ph_backup_join(&path, NULL, target, "segments") == PH_OK
+                          ? scandir(path.text, &entries, is_segment, alphasort)
+                          : 0;
+    for (int i = 0; i < count; i++) {
+        if (ph_backup_join(&path, NULL, "segments", entries[i]->d_name) == PH_OK) {
+            const uint64_t bytes = bytes_below(target, path.text);
+            growth.bytes += gain_of(sizes, path.text, bytes);
+            growth.open_bytes += i + 2 >= count ? bytes : 0;
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return growth;
+}
+
+static int require_space(const char *directory, uint64_t bytes, const char *remedy, struct ph_error *err)
+{
+    const uint64_t usable = usable_bytes(directory, (struct margin){0});
+    return bytes <= usable
+               ? PH_OK
+               : ph_fail(err, PH_EFULL,
+                         "the restore needs %llu MiB in %.90s, which has %llu MiB free; nothing was changed: "
+                         "add space, or %s",
+                         (unsigned long long)(bytes >> 20) + 1, directory, (unsigned long long)(usable >> 20),
+                         remedy);
+}
+
+/* Returns the bytes of the files that a restore copies, and adds each size to SIZES. */
+static uint64_t measure_generation(const json_t *manifest, bool is_store_only, json_t *sizes)
+{
+    uint64_t bytes = 0;
+    const json_t *entry = NULL;
+    for (size_t i = 0; (entry = ph_backup_manifest_entry(manifest, i)) != NULL; i++) {
+        const char *as = ph_backup_text(entry, "as");
+        const json_int_t size = ph_json_number(entry, "octets");
+        json_object_set_new(sizes, as, json_integer(size));
+        bytes += is_store_only && ph_backup_is_history(as) ? 0 : (uint64_t)size + BLOCK_BYTES;
+    }
+    return bytes;
+}
+
+int ph_backup_check_restore(const char *directory, const char *generation, const char *target,
+                            const struct ph_restore_needs *needs, struct ph_error *err)
+{
+    PH_LOCAL_HEAP char *copy = ph_strdup(target);
+    char *existing = copy;
+    struct stat info;
+    while (stat(existing, &info) != 0 && errno == ENOENT && strcmp(existing, ".") != 0) {
+        existing = dirname(existing);
+    }
+    if (faccessat(AT_FDCWD, existing, W_OK, AT_EACCESS) != 0) {
+        return ph_fail_errno(err, PH_EDENIED, errno, "cannot restore into %.180s", existing);
+    }
+    json_auto_t *manifest = NULL;
+    json_auto_t *sizes = json_object();
+    PH_TRY(ph_backup_read_manifest(directory, generation, &manifest, err));
+    uint64_t bytes = RESTORE_SLACK_BYTES + measure_generation(manifest, needs->is_store_only, sizes);
+    const struct growth growth = measure_growth(target, sizes);
+    if (ph_backup_check_target(target, NULL) == PH_OK) { /* it first removes what an interrupted run left */
+        const uint64_t freed = bytes_below(target, "segments") + bytes_below(target, "history") +
+                               bytes_below(target, PH_BACKUP_MARK) + bytes_below(target, PH_BACKUP_DATABASE);
+        bytes -= freed < bytes ? freed : bytes;
+    } else if (needs->keeps_mail) {
+        bytes += growth.bytes;
+    }
+    if (needs->temporary != NULL) {
+        const uint64_t copied = RESTORE_SLACK_BYTES + growth.open_bytes +
+                                bytes_below(target, PH_BACKUP_DATABASE) +
+                                bytes_below(target, PH_BACKUP_DATABASE "-wal");
+        PH_TRY(require_space(needs->temporary, copied, "set TMPDIR to another disk", err));
+        bytes += is_same_device(needs->temporary, &info) ? copied : 0;
+    }
+    return require_space(existing, bytes, "restore to another disk with --to", err);
 }
 
 /* ---- Hard links ---- */

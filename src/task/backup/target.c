@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/local.h"
 #include "db/restored.h"
 #include "task/backup/backup-private.h"
 
@@ -120,6 +121,57 @@ int ph_backup_set_aside(const char *target, bool is_dry_run, char out_name[PH_BA
     }
     close(fd);
     return result;
+}
+
+/* ---- Going back ---- */
+
+int ph_backup_clear_target(const char *target, struct ph_error *err)
+{
+    /* The mark goes last: no server opens the database while it exists. */
+    static const char *const names[] = {PH_BACKUP_DATABASE, "segments", "history", PH_BACKUP_MARK};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        struct ph_backup_path path;
+        PH_TRY(ph_backup_join(&path, err, target, names[i]));
+        PH_TRY(ph_backup_remove_tree(path.text, err));
+    }
+    return PH_OK;
+}
+
+static int move_out(const char *from, const char *target, struct ph_error *err)
+{
+    struct dirent **entries = NULL;
+    const int count = scandir(from, &entries, is_content, alphasort);
+    int result = count < 0 ? fail_path(err, from) : PH_OK;
+    for (int i = 0; i < count; i++) {
+        struct ph_backup_path old;
+        struct ph_backup_path new;
+        result = result == PH_OK ? ph_backup_join(&old, err, from, entries[i]->d_name) : result;
+        result = result == PH_OK ? ph_backup_join(&new, err, target, entries[i]->d_name) : result;
+        if (result == PH_OK && rename(old.text, new.text) != 0) {
+            result = fail_path(err, old.text);
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return result;
+}
+
+/* Passes through the states of ph_backup_set_aside in reverse, so that a restore can continue after an interruption. */
+int ph_backup_put_back(const char *target, const char *name, struct ph_error *err)
+{
+    struct ph_backup_path aside;
+    struct ph_backup_path moving;
+    PH_TRY(ph_backup_join(&aside, err, target, name));
+    PH_TRY(ph_backup_join(&moving, err, target, PH_RESTORED_MOVING));
+    PH_TRY(ph_backup_check_target(target, err));
+    PH_TRY(ph_backup_clear_target(target, err));
+    PH_TRY(ph_backup_mark_finished(target, err));
+    PH_TRY(rename(aside.text, moving.text) == 0 ? PH_OK : fail_path(err, aside.text));
+    PH_TRY(ph_backup_sync_directory(target, err));
+    PH_TRY(move_out(moving.text, target, err));
+    PH_TRY(ph_backup_sync_directory(target, err));
+    PH_TRY(rmdir(moving.text) == 0 ? PH_OK : fail_path(err, moving.text));
+    return ph_backup_sync_directory(target, err);
 }
 
 /* ---- The mark of an unfinished restore ---- */

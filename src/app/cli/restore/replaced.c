@@ -2,6 +2,7 @@
 #include "app/cli/restore/replaced.h"
 
 #include <dirent.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -438,6 +439,20 @@ static bool keeps_revocations(const struct ph_restore_end *end)
         (end->present != NULL && end->present->root->compatibility_level >= KEEPS_REVOCATIONS_FROM_LEVEL);
     return ph_cli_has(end->call, PH_CLI_KEEP_REVOCATIONS) ||
            (is_default && !ph_cli_has(end->call, PH_CLI_NO_KEEP_REVOCATIONS));
+}
+
+/* A restore that keeps nothing also ends without TMPDIR. */
+int ph_restore_check_needs(const struct ph_restore_end *end, struct ph_error *err)
+{
+    struct ph_restore_needs needs = {.is_store_only = ph_cli_has(end->call, PH_CLI_ACCEPT_INCOMPLETE),
+                                     .keeps_mail = ph_cli_has(end->call, PH_CLI_KEEP_NEWER_MAIL)};
+    PH_LOCAL_HEAP char *probe = NULL;
+    if (end->previous != NULL && (needs.keeps_mail || keeps_revocations(end))) {
+        PH_TRY(ph_side_store_make_temporary(&probe, err));
+        PH_TRY(ph_side_store_remove(probe, err));
+        needs.temporary = dirname(probe);
+    }
+    return ph_backup_check_restore(end->call->words[0], end->generation, end->target, &needs, err);
 }
 
 /* A store that only another release can open is still restored, unless something must be written to it. */

@@ -25,6 +25,9 @@ struct ph_restore_end {
 int ph_restore_end(const struct ph_restore_end *end, bool *out_has_problems,
                    struct ph_error *err) PH_MUST_USE;
 
+/* Checks the space and the rights that the restore and ph_restore_end will need. END->previous is the store in the target. */
+int ph_restore_check_needs(const struct ph_restore_end *end, struct ph_error *err) PH_MUST_USE;
+
 /* Warns that no replaced store is known, and says so in REPORT. */
 void ph_restore_warn_of_unknown_access(json_t *report);
 /* Writes the audit record into the open STORE, unless CONFIG, which may be NULL, keeps none. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * `restore` of a whole site. It checks the generation, the configuration and every destination before it changes anything.
+ * `restore` of a whole site. It checks the generation, the configuration, every destination and the free space before it changes
+ * anything. If it cannot copy the generation, it puts the previous store back.
  *
  * The site's files belong to the backup's configuration. They return to their paths only if that configuration is the one in
  * use afterwards. Otherwise they are unpacked below the data directory, for the operator to choose from.
@@ -252,18 +253,47 @@ static int set_aside(struct restore *r)
 
 /* ---- The whole ---- */
 
+static int check_needs(struct restore *r)
+{
+    PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
+    const struct ph_restore_end end = {.call = r->call,
+                                       .config = r->config,
+                                       .present = present,
+                                       .generation = r->generation,
+                                       .target = r->target,
+                                       .previous = r->has_old_store ? r->target : NULL};
+    return ph_restore_check_needs(&end, &r->err);
+}
+
+static int copy_generation(struct restore *r)
+{
+    PH_TRY(ph_backup_mark_unfinished(r->target, r->generation, &r->err));
+    return (r->is_store_only ? ph_backup_restore_store : ph_backup_restore)(r->directory, r->generation,
+                                                                            r->target, &r->counts, &r->err);
+}
+
+/* Undoes a restore whose copying has failed with RESULT, and adds the outcome to its error. */
+static int put_back(struct restore *r, int result)
+{
+    struct ph_error cause = {0};
+    if (ph_backup_put_back(r->target, strrchr(r->previous, '/') + 1, &cause) == PH_OK) {
+        return ph_fail(&r->err, result, "%.200s; the previous store is back in place", r->err.text);
+    }
+    return ph_fail(
+        &r->err, result,
+        "%.140s; the restore is unfinished: run it again, or go back (docs/tasks/disaster-recovery.md)",
+        r->err.text);
+}
+
 static int unpack(struct restore *r)
 {
     PH_TRY(check_target(r));
+    PH_TRY(check_needs(r));
     PH_TRY(ph_backup_check(r->directory, r->generation, r->is_store_only, &r->err));
     PH_TRY(make_target(r));
     PH_TRY(r->has_old_store ? set_aside(r) : PH_OK);
-    PH_TRY(!r->is_dry_run ? ph_backup_mark_unfinished(r->target, r->generation, &r->err) : PH_OK);
-    if (!r->is_dry_run) {
-        return (r->is_store_only ? ph_backup_restore_store : ph_backup_restore)(
-            r->directory, r->generation, r->target, &r->counts, &r->err);
-    }
-    return PH_OK;
+    const int result = r->is_dry_run ? PH_OK : copy_generation(r);
+    return result != PH_OK && r->has_old_store ? put_back(r, result) : result;
 }
 
 static int end_restore(struct restore *r, bool is_resumed)
