@@ -17,14 +17,16 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/evidence.h"
 #include "base/jobs.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/text/small_file.h"
 #include "base/thread.h"
 #include "net/pool.h"
 
-enum { QUEUE_MAX = 4096, PASSWORD_MAX = 1024, SLOW_FAILURE_MS = 900 };
+enum { QUEUE_MAX = 4096, PASSWORD_MAX = 1024, SLOW_FAILURE_MS = 900, PROBE_VALID_MS = 1000 };
 /* Firewalls drop idle connections silently, which would look like a timeout. */
 enum { IDLE_MS_MAX = 60 * 1000 };
 
@@ -36,6 +38,8 @@ struct idle_connection {
 struct server {
     struct ph_ldap_server_status status;
     uint64_t retry_ms; /* 0 unless it is being skipped */
+    struct ph_evidence *evidence;
+    _Atomic uint64_t probe_due_ms;
     /* For searches, and for users' binds, which change the identity of a connection. */
     PH_ARRAY(struct idle_connection) idle[2];
 };
@@ -44,7 +48,7 @@ struct ph_ldap_client {
     struct ph_ldap_options options;
     char password[PASSWORD_MAX + 1];
     struct ph_jobs *jobs;
-    pthread_mutex_t lock; /* for the servers, and the state and fd of attempts */
+    pthread_mutex_t lock; /* for the password, the servers, and the state and fd of attempts */
     struct server *servers;
 };
 
@@ -116,14 +120,42 @@ static bool take_idle(struct attempt *attempt, struct ph_ldap_connection *out_co
     }
 }
 
+static int read_password(const struct ph_ldap_client *client, char out_password[PASSWORD_MAX + 1],
+                         struct ph_error *err)
+{
+    return ph_secret_file_read("ldap.bind_password_file", client->options.bind_password_file, out_password,
+                               PASSWORD_MAX + 1, err);
+}
+
+/* Binds as bind_dn. After a refusal it tries the file's current password, and keeps that if it works. */
+static int log_in(struct ph_ldap_client *client, struct ph_ldap_connection *connection, struct ph_error *err)
+{
+    char known[PASSWORD_MAX + 1];
+    char current[PASSWORD_MAX + 1];
+    pthread_mutex_lock(&client->lock);
+    memcpy(known, client->password, sizeof known);
+    pthread_mutex_unlock(&client->lock);
+    int result = ph_ldap_connection_bind(connection, client->options.bind_dn, ph_bytes_str(known), err);
+    if (result == PH_EDENIED && read_password(client, current, err) == PH_OK && strcmp(current, known) != 0) {
+        result = ph_ldap_connection_bind(connection, client->options.bind_dn, ph_bytes_str(current), err);
+        if (result == PH_OK) {
+            pthread_mutex_lock(&client->lock);
+            memcpy(client->password, current, strlen(current) + 1);
+            pthread_mutex_unlock(&client->lock);
+        }
+    }
+    ph_wipe(known, sizeof known);
+    ph_wipe(current, sizeof current);
+    return result;
+}
+
 static int prepare(struct attempt *attempt, struct ph_ldap_connection *connection)
 {
-    const struct ph_ldap_client *client = attempt->client;
+    struct ph_ldap_client *client = attempt->client;
     struct ph_error *err = &attempt->error;
     int result = ph_ldap_secure(&client->options, attempt->server->status.url, connection, err);
     if (result == PH_OK && attempt->request.search != NULL && client->options.bind_dn[0] != '\0') {
-        result =
-            ph_ldap_connection_bind(connection, client->options.bind_dn, ph_bytes_str(client->password), err);
+        result = log_in(client, connection, err);
     }
     return result == PH_EDENIED ? ph_fail(err, PH_EUNAVAILABLE,
                                           "check ldap.bind_dn and ldap.bind_password_file: %s", err->text)
@@ -221,7 +253,8 @@ static const struct ph_ldap_search *copy_search(const struct ph_ldap_search *sea
     *copy = (struct ph_ldap_search){copy_text(arena, search->dn),
                                     copy_text(arena, search->filter),
                                     {names, search->attributes.count},
-                                    search->wanted};
+                                    search->wanted,
+                                    search->is_expected};
     return copy;
 }
 
@@ -305,6 +338,66 @@ static int try_server(struct ph_ldap_client *client, struct server *server, cons
     return result;
 }
 
+/* ---- Evidence ---- */
+
+/* Searches for any user with an address, and records a doubt if there should be one. Fails only if SERVER does not answer. */
+static int probe(struct ph_ldap_client *client, struct server *server, struct ph_error *err)
+{
+    const struct ph_ldap_options *options = &client->options;
+    const uint64_t started_ms = ph_mono_ms(options->clock);
+    PH_LOCAL_ARENA(arena);
+    const struct ph_ldap_search search = {
+        .filter = ph_arena_printf(&arena, "(&%s(|(%s=*)%s))", options->user_filter, options->mail_attribute,
+                                  ph_ldap_uses_proxy_addresses(options) ? "(proxyAddresses=*)" : ""),
+        .attributes = {&options->id_attribute, 1},
+        .wanted = 1};
+    struct ph_ldap_entry *user = NULL;
+    struct ph_error reason = {0};
+    const int result =
+        try_server(client, server, &(struct request){.search = &search}, &arena, &user, &reason);
+    if (result != PH_OK && result != PH_ELIMIT) {
+        *err = reason;
+        return result;
+    }
+    if (result == PH_OK && user == NULL &&
+        (options->expects_users == NULL || options->expects_users(options->ctx))) {
+        ph_evidence_doubt(server->evidence, PH_PROBLEM_LDAP_EMPTY, "%.60s shows no user below %.100s",
+                          server->status.url, options->base_dn);
+    } else {
+        ph_evidence_confirm(server->evidence, PH_PROBLEM_LDAP_EMPTY);
+    }
+    server->probe_due_ms = started_ms + PROBE_VALID_MS;
+    return PH_OK;
+}
+
+/* Returns PH_OK if an absence on SERVER counts for REQUEST. */
+static int check_evidence(struct ph_ldap_client *client, struct server *server, const struct request *request,
+                          struct ph_error *err)
+{
+    const bool may_share = request->search != NULL && !request->search->is_expected;
+    if (!client->options.allows_empty &&
+        (!may_share || ph_mono_ms(client->options.clock) >= server->probe_due_ms)) {
+        PH_TRY(probe(client, server, err));
+    }
+    return ph_evidence_check(server->evidence, NULL) == PH_OK
+               ? PH_OK
+               : ph_fail(err, PH_EUNAVAILABLE, "the server shows no user below ldap.base_dn");
+}
+
+/* Like try_server, but a server that shows no user is unavailable. It then gets only probes. */
+static int ask_server(struct ph_ldap_client *client, struct server *server, const struct request *request,
+                      struct ph_arena *arena, struct ph_ldap_entry **out_entries, struct ph_error *err)
+{
+    if (ph_evidence_check(server->evidence, NULL) != PH_OK) {
+        PH_TRY(check_evidence(client, server, request, err));
+    }
+    const int result = try_server(client, server, request, arena, out_entries, err);
+    if (result == PH_EDENIED || (result == PH_OK && out_entries != NULL && *out_entries == NULL)) {
+        PH_TRY(check_evidence(client, server, request, err));
+    }
+    return result;
+}
+
 /* ---- Failover ---- */
 
 static uint64_t next_retry_ms(const struct ph_ldap_client *client)
@@ -365,7 +458,7 @@ static int try_servers(struct ph_ldap_client *client, const struct request *requ
         const uint64_t started_ms = ph_mono_ms(client->options.clock);
         url = server->status.url;
         if (may_try(client, server, &reason)) {
-            result = try_server(client, server, request, arena, out_entries, &reason);
+            result = ask_server(client, server, request, arena, out_entries, &reason);
             if (result != PH_EBUSY) {
                 record(client, server, result == PH_EUNAVAILABLE ? &reason : NULL, started_ms);
             }
@@ -393,6 +486,15 @@ int ph_ldap_bind(struct ph_ldap_client *client, const char *dn, struct ph_bytes 
     return try_servers(client, &(struct request){.dn = dn, .password = password}, NULL, NULL, err);
 }
 
+int ph_ldap_check_users(struct ph_ldap_client *client, struct ph_error *err)
+{
+    const struct ph_ldap_search nothing = {
+        .dn = client->options.base_dn, .filter = "(!(objectClass=*))", .is_expected = true};
+    struct ph_ldap_entry *none = NULL;
+    PH_LOCAL_ARENA(arena);
+    return ph_ldap_search(client, &nothing, &arena, &none, err);
+}
+
 bool ph_ldap_server_status(struct ph_ldap_client *client, unsigned index,
                            struct ph_ldap_server_status *out_status)
 {
@@ -407,12 +509,6 @@ bool ph_ldap_server_status(struct ph_ldap_client *client, unsigned index,
 
 /* ---- Life cycle ---- */
 
-static int read_password(struct ph_ldap_client *client, struct ph_error *err)
-{
-    return ph_secret_file_read("ldap.bind_password_file", client->options.bind_password_file,
-                               client->password, sizeof client->password, err);
-}
-
 int ph_ldap_client_new(const struct ph_ldap_options *options, struct ph_ldap_client **out_client,
                        struct ph_error *err)
 {
@@ -422,10 +518,11 @@ int ph_ldap_client_new(const struct ph_ldap_options *options, struct ph_ldap_cli
     client->servers = ph_zalloc(options->urls.count * sizeof *client->servers);
     for (unsigned i = 0; i < options->urls.count; i++) {
         client->servers[i].status.url = options->urls.list[i];
+        client->servers[i].evidence = ph_evidence_new(options->log, options->urls.list[i]);
     }
     int result = ph_ldap_options_check(options, err);
     if (result == PH_OK && options->bind_dn[0] != '\0') {
-        result = read_password(client, err);
+        result = read_password(client, client->password, err);
     }
     if (result == PH_OK) {
         result = ph_jobs_new(options->threads, QUEUE_MAX, "ph-ldap", &client->jobs, err);
@@ -456,6 +553,7 @@ void ph_ldap_client_free(struct ph_ldap_client **client_ptr)
     ph_jobs_free(&client->jobs);
     for (unsigned i = 0; i < client->options.urls.count; i++) {
         close_idle(&client->servers[i]);
+        ph_evidence_free(&client->servers[i].evidence);
     }
     free(client->servers);
     pthread_mutex_destroy(&client->lock);

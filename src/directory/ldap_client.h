@@ -2,7 +2,10 @@
 /*
  * Requests to a directory with several servers: connection reuse, timeouts and failover.
  *
- * Threads: any. Blocking: for each server, at most the timeout in the queue and the timeout for the request. A spare
+ * An empty result or a refused bind counts only if a probe finds a user on the same server (base/evidence.h). Otherwise that
+ * server counts as down. Searches share a probe for a second, unless they expect an entry.
+ *
+ * Threads: any. Blocking: for each request and probe, at most the timeout in the queue and the timeout for the request. A spare
  * thread replaces a worker that waits. Errors: PH_EUNAVAILABLE if no server answered.
  */
 #ifndef PH_DIRECTORY_LDAP_CLIENT_H
@@ -23,6 +26,9 @@ int ph_ldap_search(struct ph_ldap_client *client, const struct ph_ldap_search *s
 /* Returns PH_EDENIED if PASSWORD is not that of DN. */
 int ph_ldap_bind(struct ph_ldap_client *client, const char *dn, struct ph_bytes password,
                  struct ph_error *err) PH_MUST_USE;
+
+/* Returns PH_EUNAVAILABLE unless a server answers and shows a user, or need not show one. */
+int ph_ldap_check_users(struct ph_ldap_client *client, struct ph_error *err) PH_MUST_USE;
 
 struct ph_ldap_server_status {
     const char *url;

@@ -134,6 +134,16 @@ int ph_ldap_options_check(const struct ph_ldap_options *options, struct ph_error
     return result;
 }
 
+bool ph_ldap_uses_proxy_addresses(const struct ph_ldap_options *options)
+{
+    for (unsigned i = 0; i < options->alias_attributes.count; i++) {
+        if (ph_bytes_ieq(ph_bytes_str(options->alias_attributes.list[i]), PH_BYTES("proxyAddresses"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- Connecting ---- */
 
 /* Returns a connected socket, or -1 with errno. SO_SNDTIMEO limits connect(2). */
@@ -310,7 +320,8 @@ static int read_pages(LDAP *handle, const char *base_dn, const struct ph_ldap_se
     for (unsigned i = 0; i < search->attributes.count; i++) {
         attributes[i] = (char *)search->attributes.list[i];
     }
-    const bool is_paged = search->wanted > 0;
+    const bool is_paged = search->wanted > 1;
+    const int limit = search->wanted == 1 ? 1 : ENTRIES_MAX;
     struct berval cookie = {0};
     unsigned count = 0;
     int code;
@@ -323,7 +334,7 @@ static int read_pages(LDAP *handle, const char *base_dn, const struct ph_ldap_se
             code = ldap_search_ext_s(handle, search->dn != NULL ? search->dn : base_dn,
                                      search->dn != NULL ? LDAP_SCOPE_BASE : LDAP_SCOPE_SUBTREE,
                                      search->filter, attributes, 0, controls, NULL, NULL,
-                                     is_paged ? LDAP_NO_LIMIT : ENTRIES_MAX, &reply);
+                                     is_paged ? LDAP_NO_LIMIT : limit, &reply);
         }
         /* This skips search references, which Active Directory returns for every search at a domain's root. */
         LDAPMessage *message = code == LDAP_SUCCESS ? ldap_first_entry(handle, reply) : NULL;
@@ -359,6 +370,9 @@ int ph_ldap_connection_search(const struct ph_ldap_options *options, struct ph_l
                                              code == LDAP_INVALID_DN_SYNTAX))) {
         return PH_OK;
     }
-    return fail(handle, code == LDAP_SIZELIMIT_EXCEEDED ? PH_ELIMIT : PH_EUNAVAILABLE, code,
+    /* The second is OpenLDAP's limit on the candidates of a search. */
+    const bool has_too_many =
+        code == LDAP_SIZELIMIT_EXCEEDED || (code == LDAP_ADMINLIMIT_EXCEEDED && search->wanted == 1);
+    return fail(handle, has_too_many ? PH_ELIMIT : PH_EUNAVAILABLE, code,
                 is_read ? "read of an entry" : "search in ldap.base_dn", err);
 }

@@ -27,8 +27,11 @@ struct ph_ldap_search {
     const char *dn; /* the one entry to read; NULL: search below the base DN */
     const char *filter;
     struct ph_ldap_names attributes;
-    /* Unless 0, the entries are read in pages (RFC 2696) until there are at least this many, and the rest is left out. */
+    /* Unless 0, the entries are read in pages (RFC 2696) until there are at least this many, and the rest is left out.
+     * 1 uses a size limit instead, which leaves no state on the server. */
     unsigned wanted;
+    bool
+        is_expected; /* an empty result would be a deletion, so it needs a probe of its own (ldap_client.h) */
 };
 
 struct ph_ldap_connection {
@@ -38,6 +41,9 @@ struct ph_ldap_connection {
 
 /* Checks the URLs, filters and CA file, and initializes libldap. Call it before any connection is opened. */
 int ph_ldap_options_check(const struct ph_ldap_options *options, struct ph_error *err) PH_MUST_USE;
+
+/* Reports whether an entry without the mail attribute can have its address in proxyAddresses. */
+bool ph_ldap_uses_proxy_addresses(const struct ph_ldap_options *options);
 
 /* Opens the TCP connection. */
 int ph_ldap_connect(const struct ph_ldap_options *options, const char *url,

@@ -21,6 +21,7 @@ struct ph_ldap_options {
     const char *base_dn;
     struct ph_ldap_names domains; /* empty: all local domains */
     bool is_active_directory;
+    bool allows_empty;
     const char *user_filter;
     const char *group_filter;
     const char *id_attribute;
@@ -40,6 +41,9 @@ struct ph_ldap_options {
     char subaddress_separator;
     const struct ph_clock *clock;
     const struct ph_log *log; /* may be NULL */
+    /* Reports whether a server without users must be wrong. It runs on the thread of a request, and may block. NULL: always. */
+    bool (*expects_users)(void *ctx);
+    void *ctx;
 };
 
 #endif

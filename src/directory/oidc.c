@@ -29,11 +29,11 @@ static void copy_options(struct ph_oidc *oidc, const struct ph_oidc_options *opt
 {
     struct ph_oidc_options *own = &oidc->options;
     *own = *options;
-    const char **texts[] = {&own->issuer,          &own->user_claim,        &own->scope,
-                            &own->client_id,       &own->jwks_url,          &own->ca_file,
-                            &own->client_secret,   &own->introspection_url, &own->sign_in_client_id,
-                            &own->sign_in_secret,  &own->sign_in_scope,     &own->console_url,
-                            &own->self_service_url};
+    const char **texts[] = {&own->issuer,           &own->user_claim,         &own->scope,
+                            &own->client_id,        &own->jwks_url,           &own->ca_file,
+                            &own->client_secret,    &own->introspection_url,  &own->sign_in_client_id,
+                            &own->sign_in_secret,   &own->sign_in_scope,      &own->console_url,
+                            &own->self_service_url, &own->client_secret_file, &own->sign_in_secret_file};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         *texts[i] = ph_arena_strdup(&oidc->arena, ph_bytes_str(*texts[i]));
     }

@@ -15,6 +15,8 @@
 
 struct ph_oidc;
 
+enum { PH_OIDC_SECRET_MAX = 1024 };
+
 /* As the keys of the section `oidc`. No text is NULL, and all are copied. */
 struct ph_oidc_options {
     const struct ph_clock *clock;
@@ -24,13 +26,15 @@ struct ph_oidc_options {
     size_t audience_count;
     const char *user_claim;
     const char *scope;
-    const char *client_id; /* empty: no introspection */
-    const char *client_secret;
+    const char *client_id;          /* empty: no introspection */
+    const char *client_secret;      /* used only while its file is unreadable, like sign_in_secret */
+    const char *client_secret_file; /* read for each request */
     const char *jwks_url;
     const char *introspection_url;
     const char *ca_file;
     const char *sign_in_client_id; /* for directory/oidc_sign_in.h */
     const char *sign_in_secret;    /* empty: a public client */
+    const char *sign_in_secret_file;
     const char *sign_in_scope;
     const char *console_url; /* empty: that page has no sign-in by the provider */
     const char *self_service_url;

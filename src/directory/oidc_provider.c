@@ -14,6 +14,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
+#include "base/text/small_file.h"
 #include "directory/jwt.h"
 #include "http/client.h"
 #include "http/uri.h"
@@ -169,7 +170,8 @@ struct query {
     const char *form;      /* makes it a POST */
     const char *client_id; /* for Basic authentication */
     const char *client_secret;
-    const char *client_keys; /* where those two are configured */
+    const char *secret_file; /* takes precedence */
+    const char *client_keys; /* where these are configured */
     const char *bearer;
     bool may_be_refused; /* the status 400 has a JSON object as well (RFC 6749 section 5.2) */
 };
@@ -178,7 +180,11 @@ struct query {
 static bool set_credentials(CURL *curl, const struct query *query)
 {
     char *id = curl_easy_escape(curl, query->client_id, 0);
-    char *secret = curl_easy_escape(curl, query->client_secret, 0);
+    char current[PH_OIDC_SECRET_MAX];
+    const bool is_read = ph_secret_file_read(NULL, query->secret_file, current, sizeof current,
+                                             &(struct ph_error){0}) == PH_OK;
+    char *secret = curl_easy_escape(curl, is_read ? current : query->client_secret, 0);
+    ph_wipe(current, sizeof current);
     const bool is_set = id != NULL && secret != NULL &&
                         curl_easy_setopt(curl, CURLOPT_USERNAME, id) == CURLE_OK &&
                         curl_easy_setopt(curl, CURLOPT_PASSWORD, secret) == CURLE_OK;
@@ -421,6 +427,7 @@ int ph_oidc_provider_introspect(struct ph_oidc_provider *provider, struct ph_byt
     const struct query query = {.form = ph_buf_cstr(&form),
                                 .client_id = options->client_id,
                                 .client_secret = options->client_secret,
+                                .secret_file = options->client_secret_file,
                                 .client_keys = "oidc.client_id and oidc.client_secret_file"};
     return ask(provider, options->introspection_url, "introspection_endpoint", &query, out_response, err);
 }
@@ -440,6 +447,7 @@ int ph_oidc_provider_redeem(struct ph_oidc_provider *provider, const char *form,
                                 .client_id =
                                     options->sign_in_secret[0] != '\0' ? options->sign_in_client_id : NULL,
                                 .client_secret = options->sign_in_secret,
+                                .secret_file = options->sign_in_secret_file,
                                 .client_keys = "oidc.sign_in_client_id and oidc.sign_in_secret_file",
                                 .may_be_refused = true};
     return ask(provider, "", "token_endpoint", &query, out_response, err);

@@ -37,11 +37,19 @@ def test_doctor_names_the_guardrails(tmp_path):
         server_of("cassandra").cli("schema", "create", "--replication", f"{DATACENTER}=1", timeout=300)
         login = PlainTextAuthProvider("cassandra", "cassandra")
         with Cluster([node.address], port=node.port, auth_provider=login) as cluster, cluster.connect() as session:
-            session.execute("CREATE ROLE posthouse WITH PASSWORD = 'posthouse' AND LOGIN = true", timeout=120)
-            for grant in ("SELECT ON KEYSPACE guarded", "MODIFY ON KEYSPACE guarded", "SELECT ON KEYSPACE system_views"):
-                session.execute(f"GRANT {grant} TO posthouse", timeout=120)
-        server = server_of("posthouse")
+            for role in ("posthouse", "reader"):
+                session.execute(f"CREATE ROLE {role} WITH PASSWORD = '{role}' AND LOGIN = true", timeout=120)
+            for grant in ("SELECT ON KEYSPACE guarded TO posthouse", "MODIFY ON KEYSPACE guarded TO posthouse",
+                          "posthouse TO reader", "SELECT ON KEYSPACE system_views TO reader"):
+                session.execute(f"GRANT {grant}", timeout=120)
 
+        server = server_of("posthouse")  # cannot read the settings
+        refusal = server.cli("serve", check=False).stderr.decode()
+        assert "Cassandra has allow_filtering_enabled: false" in refusal and "schema upgrade" not in refusal
+        found = server.cli("doctor", check=False).stdout.decode()
+        assert "Cassandra has allow_filtering_enabled: false\n    The server does not start" in found
+
+        server = server_of("reader")
         found = server.cli("doctor", check=False).stdout.decode()
         assert "Cassandra has allow_filtering_enabled: false" in found and "Cassandra has read_consistency_levels_disallowed" in found
         assert found.count("Cassandra has ") == 2

@@ -5,6 +5,7 @@ import contextlib
 import imaplib
 import json
 import poplib
+import shutil
 import smtplib
 import socket
 import ssl
@@ -15,7 +16,8 @@ from test_lifecycle import change_store
 from support.certificates import Authority
 from support.client_certificates import root_ca, rule
 from support.logins import DENIED, OK, PROTOCOLS, TEMPORARY, listeners, session, with_password, with_token
-from support.problems import repairing
+from support.problems import assert_reported, repairing
+from support.process import until
 from support.slapd import BASE, MANAGER, MANAGER_PASSWORD, Slapd, free_ports
 
 from conftest import PASSWORD, SETTINGS, USER, Store
@@ -283,6 +285,75 @@ def test_failover_and_cache(slapd, serve):
     assert [send(server, BOB), send(server, "nobody@example.org")] == [250, 550]
 
 
+def test_a_server_that_shows_no_user_is_down(slapd, serve):
+    dn = person(slapd, "bob", mailAlternateAddress="sales@example.org")
+    slapd.add(f"cn=all,{BASE}", "groupOfNames", mail="all@example.org", member=dn)
+    server = serve(negative_cache_seconds=600)
+    assert [send(server, BOB), send(server, "unknown@example.org")] == [250, 550]
+    names = (BOB, "sales@example.org", "all@example.org", "nobody@example.org")
+    slapd.replace(dn, mail=[], mailAlternateAddress=[])
+    assert send(server, BOB) == 451
+    slapd.delete(f"cn=all,{BASE}")
+    assert [send(server, name) for name in (*names, USER)] == [451, 451, 451, 451, 250]
+    assert [login(server, name) for name in (BOB, "bob", "nobody")] == ["UNAVAILABLE"] * 3
+    assert server.error("ldap", "lookup", BOB)[1] == "unavailable"
+    assert [line for line in server.lines("health") if line.startswith("ldap") and "shows no user" in line]
+    assert f"ldap: {slapd.url}: the server shows no user" in server.cli("doctor", check=False).stdout.decode()
+    with repairing(server, "ldap-empty", slapd.url):
+        slapd.replace(dn, mail=BOB, mailAlternateAddress="sales@example.org")
+        slapd.add(f"cn=all,{BASE}", "groupOfNames", mail="all@example.org", member=dn)
+        assert [send(server, name) for name in names] == [250, 250, 250, 550]
+    assert login(server, BOB) == 4
+
+
+@pytest.mark.parametrize("first_request", ["recipient", "bind", "member"])
+def test_the_next_server_replaces_one_without_users(slapd, serve, authority, tmp_path, first_request):
+    dn = person(slapd, "bob")
+    slapd.add(f"cn=all,{BASE}", "groupOfNames", mail="all@example.org", member=dn)
+    replica = Slapd(tmp_path / "replica", *authority.issued)
+    slapd.stop()
+    shutil.copy(slapd.directory / "data" / "data.mdb", replica.directory / "data")
+    slapd.start()
+    replica.start()
+    try:
+        server = serve(urls=[slapd.url, replica.url], cache_seconds=600 if first_request == "bind" else 0)
+        assert [login(server, BOB), send(server, "nobody@example.org")] == [0, 550]
+        slapd.delete(dn)
+        if first_request != "bind":
+            assert send(server, BOB if first_request == "recipient" else "all@example.org") == 250
+        assert login(server, BOB) == (0 if first_request == "bind" else 1)
+        assert [send(server, "other@example.org"), login(server, BOB, "wrong")] == [550, "AUTHENTICATIONFAILED"]
+        assert_reported(server, "ldap-empty", slapd.url)
+    finally:
+        replica.stop()
+
+
+def test_the_last_user_can_be_deleted(slapd, serve):
+    server, trusting = serve(), serve(allow_empty=True)
+    assert send(server, BOB) == 550
+    dn = person(slapd, "bob")
+    assert [send(server, BOB), send(trusting, BOB)] == [250, 250]
+    slapd.delete(dn)
+    assert [send(server, BOB), send(trusting, BOB)] == [451, 550]
+    with repairing(server, "ldap-empty"):
+        server.user_remove(BOB)
+        until(lambda: send(server, BOB) == 550)
+
+
+def test_a_changed_bind_password_needs_no_restart(slapd, serve, tmp_path):
+    dn = person(slapd, "bob")
+    (tmp_path / "password").write_text(SECRET)
+    server = serve(bind_dn=dn)
+    assert send(server, BOB) == 250
+    slapd.replace(dn, userPassword="changed")
+    slapd.stop()
+    slapd.start()
+    assert send(server, BOB) == 451
+    (tmp_path / "next").write_text("changed\n")
+    (tmp_path / "next").replace(tmp_path / "password")
+    assert send(server, BOB) == 250
+
+
 def test_configuration_errors_are_not_unknown_users(slapd, make, tmp_path):
     person(slapd, "bob")
     (tmp_path / "wrong").write_text("wrong\n")
@@ -325,5 +396,6 @@ def test_a_client_certificate_logs_in_a_directory_user(serve, slapd, tmp_path):
 
     entry = person(slapd, "bob")
     assert outcome() == OK
+    slapd.add_bystander()
     slapd.delete(entry)
     assert outcome() == DENIED

@@ -25,6 +25,7 @@ def slapd(tmp_path):
     server.start()
     try:
         server.add(BASE, "organization", o="Example", dc="example")
+        server.add_bystander()
         yield server
     finally:
         server.stop()

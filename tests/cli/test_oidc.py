@@ -185,6 +185,15 @@ def test_key_rotation_with_few_fetches(serve, provider):
     assert provider.requests.count("/realm/keys") == 1 + 3
 
 
+def test_a_changed_client_secret_needs_no_restart(serve, provider, tmp_path):
+    server = serve(client_id=CLIENT, cache_seconds=0)
+    provider.active = {"opaque": provider.claims(USER, active=True)}
+    (tmp_path / "next").write_text("changed\n")
+    (tmp_path / "next").replace(tmp_path / "secret")
+    assert with_token(server, "pop3", "opaque") == OK
+    assert base64.b64decode(provider.logins[-1].removeprefix("Basic ")).endswith(b":changed")
+
+
 def test_introspection(serve, provider):
     server = serve(client_id=CLIENT, cache_seconds=0)
     signed, opaque = provider.token(USER), "a+b/c&d=="

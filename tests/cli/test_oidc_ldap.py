@@ -52,6 +52,7 @@ def test_tokens_and_app_passwords_of_a_directory_user(slapd):
             assert outcomes() == {DENIED}
             slapd.replace(entry, userAccountControl="512")
             assert outcomes() == {OK}
+            slapd.add_bystander()
             slapd.delete(entry)
             assert outcomes() == {DENIED}
             slapd.stop()

@@ -256,6 +256,7 @@ def test_a_directory_user_signs_in_but_cannot_change_the_password(tmp_path):
             assert (page.send("GET", "account")[0], sign_in_status(server, user)) == (503, 503)
             slapd.start()
             until(lambda: page.send("GET", "account")[0] == 200)
+            slapd.add_bystander()
             slapd.delete(entry)
             assert not page.is_signed_in()
     finally:

@@ -258,6 +258,7 @@ def test_a_directory_user_is_an_administrator_with_a_second_factor(tmp_path):
             slapd.replace(entry, mail="robert@example.org")
             assert logins.with_password(server, "imap", "robert@example.org", PASSWORD) == logins.DENIED
             assert console.attempt("robert@example.org", code=codes[0]) == (200, False)
+            slapd.add_bystander()
             slapd.delete(entry)
             assert not console.is_signed_in()
     finally:

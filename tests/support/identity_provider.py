@@ -160,6 +160,7 @@ class MockProvider:
         self.user_info = {}
         self.requests = []
         self.failure = None
+        self.logins = []  # the Authorization header of each request
         self.is_answering = threading.Event()
         self.is_answering.set()
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), self._handler())
@@ -204,11 +205,12 @@ class MockProvider:
         return {"code": code, "state": asked["state"]}
 
     def _handler(self):
-        answer = self._answer
+        answer, logins = self._answer, self.logins
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
                 form = urllib.parse.parse_qs(self.rfile.read(int(self.headers.get("Content-Length", 0))).decode())
+                logins.append(self.headers.get("Authorization"))
                 status, body = answer(self.path, form)
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(body)))

@@ -81,6 +81,10 @@ class Slapd:
         self.change(f"dn: {dn}", "changetype: add", *lines_of({"objectClass": [kind, "extensibleObject"], **attributes}))
         return dn
 
+    def add_bystander(self):
+        """Adds a user who stays, because a directory without any counts as down."""
+        self.add(f"uid=bystander,{BASE}", "inetOrgPerson", cn="By", sn="Stander", mail="bystander@elsewhere.example")
+
     def replace(self, dn, **attributes):
         changes = (line for name, value in attributes.items() for line in (f"replace: {name}", *lines_of({name: value}), "-"))
         self.change(f"dn: {dn}", "changetype: modify", *changes)

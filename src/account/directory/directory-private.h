@@ -76,6 +76,8 @@ int ph_directory_stored(const struct ph_directory_lookup *lookup, struct ph_byte
 /* Creates or renames the account of USER, and copies the attributes. PH_ENOTFOUND: the entry cannot have an account. */
 int ph_directory_sync(const struct ph_directory_lookup *lookup,
                       const struct ph_directory_user *user) PH_MUST_USE;
+/* Reports whether any account belongs to an entry of DIRECTORY, a struct ph_directory. True if the store fails. */
+bool ph_directory_has_accounts(void *directory);
 /* Adds the removal of USER's link to PLAN. Does nothing without a directory. */
 int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
                              struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;

@@ -124,8 +124,11 @@ static int find(const struct ph_directory_lookup *lookup, enum ph_name_kind kind
         ph_name_cache_drop(lookup->directory->found, kind, key_of(lookup, name));
     }
     *out_answer = (struct answer){0};
-    PH_TRY(kind == PH_NAME_LOGIN ? ph_directory_find_login(lookup, name, user)
-                                 : ph_directory_find_address(lookup, name, user, &out_answer->targets));
+    PH_TRY(ph_directory_stored(lookup, name, &account));
+    const struct ph_directory_lookup search = {lookup->directory, lookup->arena, lookup->err,
+                                               account.kind == PH_DIRECTORY_ACCOUNT};
+    PH_TRY(kind == PH_NAME_LOGIN ? ph_directory_find_login(&search, name, user)
+                                 : ph_directory_find_address(&search, name, user, &out_answer->targets));
     if (user->id.len == 0) {
         PH_TRY(follow_account(lookup, name));
     } else {
@@ -312,7 +315,7 @@ bool ph_directory_refuses(struct ph_accounts *accounts, struct ph_bytes user, st
 int ph_directory_describe(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
                           struct ph_directory_report *out_report, struct ph_error *err)
 {
-    const struct ph_directory_lookup lookup = {accounts->directory, arena, err};
+    const struct ph_directory_lookup lookup = {accounts->directory, arena, err, true};
     struct ph_directory_user *user = &out_report->user;
     const bool is_address = ph_address_canonical(name, arena, &name, NULL) == PH_OK;
     *out_report = (struct ph_directory_report){0};
@@ -344,6 +347,8 @@ int ph_directory_open(struct ph_accounts *accounts, const struct ph_ldap_options
     const unsigned entries = options->cache_entries_max;
     directory->accounts = accounts;
     directory->options = *options;
+    directory->options.expects_users = ph_directory_has_accounts;
+    directory->options.ctx = directory;
     directory->hooks = *hooks;
     directory->found =
         ph_name_cache_new(options->clock, accounts->options.rand, entries, options->cache_seconds);
@@ -351,7 +356,7 @@ int ph_directory_open(struct ph_accounts *accounts, const struct ph_ldap_options
         ph_name_cache_new(options->clock, accounts->options.rand, entries, options->negative_cache_seconds);
     pthread_mutex_init(&directory->account_lock, NULL);
     accounts->directory = directory;
-    int result = ph_ldap_client_new(options, &directory->client, err);
+    int result = ph_ldap_client_new(&directory->options, &directory->client, err);
     if (result == PH_OK) {
         result = ph_jobs_new(options->threads, LOGINS_QUEUE_MAX, "ph-ldap-login", &directory->logins, err);
     }

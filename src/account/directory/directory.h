@@ -6,7 +6,7 @@
  * instead of a password hash. Local users and aliases take precedence, and never cause a request to the directory.
  *
  * Threads: any that may block. Blocking: the store, and the directory up to its timeout.
- * Errors: an unreachable directory is PH_EUNAVAILABLE, never PH_ENOTFOUND.
+ * Errors: a directory that is unreachable, or shows no user although it has accounts, is PH_EUNAVAILABLE, never PH_ENOTFOUND.
  */
 #ifndef PH_AUTH_DIRECTORY_H
 #define PH_AUTH_DIRECTORY_H
@@ -105,6 +105,7 @@ struct ph_directory_lookup {
     struct ph_directory *directory;
     struct ph_arena *arena;
     struct ph_error *err;
+    bool is_expected; /* see struct ph_ldap_search */
 };
 
 /* Finds the entry that logs in as NAME, which is canonical and may lack a domain. The id is empty if NAME is a local user

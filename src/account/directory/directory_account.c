@@ -254,6 +254,27 @@ int ph_directory_sync(const struct ph_directory_lookup *lookup, const struct ph_
                                      lookup->err == NULL ? "" : lookup->err->text);
 }
 
+/* A link can outlive its account: `ldap link` leaves that of the previous entry. */
+static int stop_at_account(struct ph_bytes id, struct ph_bytes linked, void *ctx)
+{
+    const struct ph_directory_lookup *lookup = ctx;
+    struct ph_stored_account account = {0};
+    PH_TRY(read_account(lookup, linked, &account));
+    if (!ph_bytes_eq(account.id, id)) {
+        PH_TRY(read_account(lookup, retired_name(linked, id, lookup->arena), &account));
+    }
+    return ph_bytes_eq(account.id, id) ? PH_ECONFLICT : PH_OK;
+}
+
+bool ph_directory_has_accounts(void *directory)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_error err = {0};
+    struct ph_directory_lookup lookup = {directory, &arena, &err};
+    return ph_store_directory_link_each(lookup.directory->accounts->db, &arena, stop_at_account, &lookup,
+                                        &err) != PH_OK;
+}
+
 int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
                              struct ph_plan *plan, struct ph_error *err)
 {

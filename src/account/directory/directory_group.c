@@ -58,7 +58,8 @@ static int queue_member(struct expansion *x, struct ph_bytes name)
 static int read_entry(const struct expansion *x, const char *dn, struct ph_ldap_names attributes,
                       struct ph_ldap_entry **out_entry)
 {
-    const struct ph_ldap_search search = {.dn = dn, .filter = "(objectClass=*)", .attributes = attributes};
+    const struct ph_ldap_search search = {
+        .dn = dn, .filter = "(objectClass=*)", .attributes = attributes, .is_expected = true};
     return ph_ldap_search(x->lookup->directory->client, &search, x->lookup->arena, out_entry, x->lookup->err);
 }
 
@@ -113,7 +114,8 @@ static int queue_primary_members(struct expansion *x, const struct ph_ldap_entry
         .filter = ph_arena_printf(x->lookup->arena, "(&%s(primaryGroupID=%u)(|(%s=*)(proxyAddresses=*)))",
                                   x->options->user_filter, rid, x->options->mail_attribute),
         .attributes = {(const char *const[]){SID}, 1},
-        .wanted = x->options->group_members_max + 1};
+        .wanted = x->options->group_members_max + 1,
+        .is_expected = true};
     struct ph_ldap_entry *entry = NULL;
     PH_TRY(ph_ldap_search(x->lookup->directory->client, &search, x->lookup->arena, &entry, x->lookup->err));
     for (; entry != NULL; entry = entry->next) {
@@ -205,7 +207,8 @@ int ph_directory_find_members(const struct ph_directory_lookup *lookup, struct p
 {
     const struct ph_ldap_options *options = &lookup->directory->options;
     const uint64_t deadline_ms = ph_mono_ms(options->clock) + EXPANSION_MS_MAX;
-    struct expansion x = {.lookup = lookup,
+    const struct ph_directory_lookup of_members = {lookup->directory, lookup->arena, lookup->err, true};
+    struct expansion x = {.lookup = &of_members,
                           .options = options,
                           .attributes = member_attributes(lookup),
                           .seen.arena = lookup->arena,

@@ -107,7 +107,8 @@ static int search(const struct ph_directory_lookup *lookup, struct ph_buf *filte
                   struct ph_ldap_names attributes, struct ph_ldap_entry **out_entries)
 {
     ph_buf_str(filter, "))");
-    const struct ph_ldap_search request = {.filter = ph_buf_cstr(filter), .attributes = attributes};
+    const struct ph_ldap_search request = {
+        .filter = ph_buf_cstr(filter), .attributes = attributes, .is_expected = lookup->is_expected};
     const int result =
         filter->has_overflowed
             ? ph_fail(lookup->err, PH_EUNAVAILABLE, "the LDAP filter is too long")
@@ -127,16 +128,6 @@ int ph_directory_search_address(const struct ph_directory_lookup *lookup, const 
 
 /* ---- Entries ---- */
 
-static bool uses_proxy_addresses(const struct ph_ldap_options *options)
-{
-    for (unsigned i = 0; i < options->alias_attributes.count; i++) {
-        if (strcasecmp(options->alias_attributes.list[i], PROXY_ADDRESSES) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 struct ph_ldap_names ph_directory_user_attributes(const struct ph_directory_lookup *lookup,
                                                   struct ph_ldap_names more)
 {
@@ -150,7 +141,7 @@ struct ph_ldap_names ph_directory_user_attributes(const struct ph_directory_look
                                   ACCOUNT_EXPIRES,
                                   ACCOUNT_LOCK,
                                   LOCKED_TIME,
-                                  uses_proxy_addresses(options) ? PROXY_ADDRESSES : ""};
+                                  ph_ldap_uses_proxy_addresses(options) ? PROXY_ADDRESSES : ""};
     const char **list =
         (const char **)ph_arena_alloc(lookup->arena, sizeof wanted + (more.count * sizeof(char *)));
     unsigned count = 0;
@@ -273,7 +264,8 @@ int ph_directory_check_dn(const struct ph_directory_lookup *lookup, const struct
     const struct ph_ldap_options *options = &lookup->directory->options;
     const struct ph_ldap_search request = {.dn = ph_arena_strdup(lookup->arena, user->dn),
                                            .filter = options->user_filter,
-                                           .attributes = {&options->id_attribute, 1}};
+                                           .attributes = {&options->id_attribute, 1},
+                                           .is_expected = true};
     struct ph_ldap_entry *entry = NULL;
     PH_TRY(ph_ldap_search(lookup->directory->client, &request, lookup->arena, &entry, lookup->err));
     return entry != NULL && ph_bytes_eq(id_of(lookup, entry), user->id) ? PH_OK : PH_ENOTFOUND;
@@ -418,7 +410,7 @@ int ph_directory_find_login(const struct ph_directory_lookup *lookup, struct ph_
         ph_bytes_eq(domain, ph_bytes_str(lookup->directory->accounts->default_domain));
     struct ph_buf filter = begin_filter(lookup, options->user_filter, name);
     add_address(&filter, options->login_attributes, name, lookup->arena);
-    if (uses_proxy_addresses(options)) {
+    if (ph_ldap_uses_proxy_addresses(options)) {
         ph_buf_printf(&filter, "(&(!(%s=*))", options->mail_attribute);
         add_equality(&filter, PROXY_ADDRESSES, "smtp:", name);
         ph_buf_byte(&filter, ')');

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connects to each directory server as the mail server would, and reads the base DN. */
+/* Connects to each directory server as the mail server would, reads the base DN, and searches for a user. */
 #include "app/setup/doctor.h"
 #include "app/storage/ldap.h"
+#include "base/problems.h"
 
 /* Looks at a few users. A hardened domain hides the attribute from ordinary accounts. */
 static void check_account_control(struct ph_doctor *doctor, struct ph_ldap_client *client,
@@ -51,6 +52,9 @@ static void check_server(struct ph_doctor *doctor, struct ph_ldap_options option
         ph_doctor_wrong(doctor, "No user can be found below it.",
                         "check ldap.base_dn and the rights of ldap.bind_dn", "%s: cannot read %s", url,
                         options.base_dn);
+    } else if (ph_ldap_check_users(client, &err) != PH_OK) {
+        ph_doctor_wrong(doctor, "While directory accounts exist, such a server counts as down.",
+                        ph_problem_kinds[PH_PROBLEM_LDAP_EMPTY].remedy, "%s", err.text);
     } else if (base->values == NULL) {
         ph_doctor_note(doctor, "%s: %s has no readable %s: check ldap.active_directory and ldap.id_attribute",
                        url, options.base_dn, options.id_attribute);

@@ -138,7 +138,7 @@ static const struct guardrail {
     const char *why;
 } guardrails[] = {
     {"user_timestamps_enabled", "false", "set it to true", "Every delivery fails."},
-    {"allow_filtering_enabled", "false", "set it to true", "Repairs, imports and some deletions fail."},
+    {"allow_filtering_enabled", "false", "set it to true", "The server does not start."},
     {"drop_truncate_table_enabled", "false", "set it to true",
      "`schema restored` and other schema commands fail."},
     {"read_consistency_levels_disallowed", LEVELS, "allow " LEVELS, "Reads at these levels fail."},
@@ -173,6 +173,19 @@ static bool check_setting(json_t *row, void *ctx)
     return true;
 }
 
+/* Finds the guardrail that prevents a start, for a role that may not read the settings. */
+static void try_filtering(struct ph_doctor *doctor, struct ph_app_reader *reader)
+{
+    const struct ph_app_select select = {
+        .table = "domains", .columns = "domain", .where = "domain = 'invalid' ALLOW FILTERING"};
+    struct ph_error err = {0};
+    if (ph_app_reader_select(reader, &select, check_setting, doctor, &err) == PH_EINVALID &&
+        strstr(err.text, "Guardrail allow_filtering") != NULL) {
+        json_auto_t *row = json_pack("{s:s, s:s}", "name", "allow_filtering_enabled", "value", "false");
+        (void)check_setting(row, doctor);
+    }
+}
+
 static void check_guardrails(struct ph_doctor *doctor)
 {
     struct ph_app_reader *reader = NULL;
@@ -180,6 +193,9 @@ static void check_guardrails(struct ph_doctor *doctor)
     if (ph_app_reader_open(doctor->config, &reader, &err) != PH_OK ||
         ph_app_reader_settings(reader, check_setting, doctor, &err) != PH_OK) {
         ph_doctor_note(doctor, "cannot check Cassandra's guardrails: %s", err.text);
+        if (reader != NULL) {
+            try_filtering(doctor, reader);
+        }
     }
     ph_app_reader_close(&reader);
 }

@@ -35,6 +35,11 @@ static int read_password(const char *path, char **out_password, struct ph_error 
     return result;
 }
 
+static bool reread_password(const char *path, char *out, size_t size)
+{
+    return ph_secret_file_read("cassandra.password_file", path, out, size, &(struct ph_error){0}) == PH_OK;
+}
+
 static int check_readable(const char *key, const char *path, struct ph_error *err)
 {
     if (path[0] != '\0' && access(path, R_OK) != 0) {
@@ -99,6 +104,8 @@ static int driver_options(const struct ph_config *config, struct ph_cql_options 
         .connect_timeout_ms = section->connect_timeout_ms,
         .connections_per_node = section->connections_per_node,
         .threads = section->threads,
+        .password_file = or_null(section->password_file),
+        .read_password = reread_password,
     };
     if (result == PH_OK && (section->contact_points_count == 0 || section->local_datacenter[0] == '\0')) {
         result = ph_fail(err, PH_EINVALID,

@@ -58,6 +58,7 @@ struct ph_ldap_options ph_app_ldap_options(const struct ph_config *config)
         .base_dn = ldap->base_dn,
         .domains = {(const char *const *)ldap->domains, ldap->domains_count},
         .is_active_directory = ldap->active_directory,
+        .allows_empty = ldap->allow_empty,
         .user_filter = text_or(ldap->user_filter, defaults->user_filter),
         .group_filter = strcmp(ldap->group_filter, "none") == 0
                             ? ""

@@ -5,8 +5,6 @@
 #include "base/mem.h"
 #include "base/text/small_file.h"
 
-enum { SECRET_MAX = 1024 };
-
 int ph_app_oidc_enable(const struct ph_config_root *root, const struct ph_log *log, struct ph_auth *auth,
                        struct ph_error *err)
 {
@@ -14,8 +12,8 @@ int ph_app_oidc_enable(const struct ph_config_root *root, const struct ph_log *l
     if (config->issuer[0] == '\0') {
         return PH_OK;
     }
-    char secret[SECRET_MAX] = "";
-    char sign_in_secret[SECRET_MAX] = "";
+    char secret[PH_OIDC_SECRET_MAX] = "";
+    char sign_in_secret[PH_OIDC_SECRET_MAX] = "";
     struct ph_oidc *oidc = NULL;
     const struct ph_oidc_options options = {
         .clock = &ph_clock_system,
@@ -27,11 +25,13 @@ int ph_app_oidc_enable(const struct ph_config_root *root, const struct ph_log *l
         .scope = config->scope,
         .client_id = config->client_id,
         .client_secret = secret,
+        .client_secret_file = config->client_secret_file,
         .jwks_url = config->jwks_url,
         .introspection_url = config->introspection_url,
         .ca_file = config->tls_ca_file,
         .sign_in_client_id = config->sign_in_client_id,
         .sign_in_secret = sign_in_secret,
+        .sign_in_secret_file = config->sign_in_secret_file,
         .sign_in_scope = config->sign_in_scope,
         .console_url = config->console_url,
         .self_service_url = config->self_service_url,

@@ -49,6 +49,10 @@ struct ph_cql_options {
     unsigned connect_timeout_ms;   /* for one connection */
     unsigned connections_per_node; /* 0: the driver's default */
     unsigned threads;              /* of the driver; 0: one to each four processors, eight at most */
+    /* Unless one of these is NULL, the driver's threads read the password again for each new connection. The function writes a
+     * string of less than SIZE bytes. If it returns false, the previous password is used. */
+    const char *password_file;
+    bool (*read_password)(const char *path, char *out, size_t size);
 };
 
 enum { PH_CQL_ERROR_MAX = 256 };

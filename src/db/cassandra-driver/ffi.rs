@@ -23,7 +23,11 @@ pub struct Options {
     pub connect_timeout_ms: u32,
     pub connections_per_node: u32,
     pub threads: u32,
+    pub password_file: *const c_char,
+    pub read_password: Option<ReadPassword>,
 }
+
+pub type ReadPassword = unsafe extern "C" fn(path: *const c_char, out: *mut c_char, size: usize) -> bool;
 
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

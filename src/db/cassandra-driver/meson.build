@@ -25,6 +25,7 @@ cassandra_library = custom_target(
     'ffi.rs',
     'handover.rs',
     'lib.rs',
+    'login.rs',
     'policy.rs',
     'queue.rs',
     'request.rs',

@@ -21,6 +21,7 @@ use crate::each_quorum::Remotes;
 use crate::error::{self, Failure};
 use crate::ffi::{Metrics, NODE_TEXT_MAX, Node, Options, Status, array, put_error, put_text, text};
 use crate::handover::{self, Inside};
+use crate::login::Login;
 use crate::policy::{Again, Figures, Nodes};
 use crate::queue::{self, Queue};
 use crate::runtime::{self, Threads};
@@ -103,7 +104,7 @@ impl Shared {
 struct Wanted {
     contact_points: Vec<String>,
     local_datacenter: String,
-    login: Option<(String, String)>,
+    login: Option<Arc<Login>>,
     tls: Option<tls::Files>,
     request_timeout: Duration,
     connect_timeout: Duration,
@@ -144,8 +145,6 @@ impl Wanted {
             return Err(wrong("no contact point"));
         }
         let local_datacenter = unsafe { text(options.local_datacenter) }.ok_or_else(|| wrong("no local datacenter"))?;
-        let username = unsafe { text(options.username) };
-        let password = unsafe { text(options.password) }.unwrap_or_default();
         let tls = unsafe { text(options.tls_ca_file) }.map(|ca| tls::Files {
             ca,
             certificate: unsafe { text(options.tls_certificate_file) },
@@ -156,7 +155,7 @@ impl Wanted {
         Ok(Wanted {
             contact_points,
             local_datacenter,
-            login: username.map(|username| (username, password)),
+            login: unsafe { Login::read(options) }.map(Arc::new),
             tls,
             request_timeout: ms(options.request_timeout_ms, DEFAULT_REQUEST_TIMEOUT_MS),
             connect_timeout: ms(options.connect_timeout_ms, DEFAULT_CONNECT_TIMEOUT_MS),
@@ -177,8 +176,8 @@ impl Wanted {
         if let Some(count) = self.connections_per_node {
             builder = builder.pool_size(PoolSize::PerHost(count));
         }
-        if let Some((username, password)) = &self.login {
-            builder = builder.user(username, password);
+        if let Some(login) = &self.login {
+            builder = builder.authenticator_provider(login.clone());
         }
         if let Some(files) = &self.tls {
             let context = tls::context(files).map_err(|text| Failure::new(Status::Invalid, text))?;

@@ -105,6 +105,32 @@ static int read_types(struct ph_cassandra_statement *statement, struct ph_error 
     return PH_OK;
 }
 
+/* Fails with the cause of ERROR, Cassandra's refusal to prepare a text. Cassandra applies some guardrails at that point. */
+static int explain_refusal(const struct ph_cassandra_prepared *prepared, const struct ph_cql_info *info,
+                           enum ph_cql_status status, const char *error, struct ph_error *err)
+{
+    const char *table = ph_cassandra_schema_optional_table(info->text);
+    if (status == PH_CQL_INVALID && strstr(error, "Guardrail allow_filtering") != NULL) {
+        return ph_fail(err, PH_EINVALID,
+                       "Cassandra has allow_filtering_enabled: false: set it to true in cassandra.yaml on "
+                       "every node (%.100s)",
+                       error);
+    }
+    const bool may_be_schema = status == PH_CQL_INVALID && strstr(error, "Guardrail ") == NULL;
+    if (may_be_schema && table != NULL) {
+        return ph_fail(err, PH_EINVALID,
+                       "keyspace %s lacks table %s: run `posthouse schema upgrade` (%.100s)",
+                       prepared->keyspace, table, error);
+    }
+    if (may_be_schema && ph_cassandra_schema_is_for_sending(info->text)) {
+        return ph_fail(
+            err, PH_EINVALID,
+            "keyspace %s lacks the tables for sending mail: run `posthouse schema upgrade` (%.100s)",
+            prepared->keyspace, error);
+    }
+    return ph_cassandra_fail(err, status, false, info->name, error);
+}
+
 static int prepare_text(struct ph_cassandra_prepared *prepared, enum ph_cql_id id, bool is_everywhere,
                         struct ph_error *err)
 {
@@ -124,19 +150,7 @@ static int prepare_text(struct ph_cassandra_prepared *prepared, enum ph_cql_id i
                                                    &statement->settings, &statement->handle, error);
         if (status != PH_CQL_OK) {
             statement->handle = NULL;
-            result = ph_cassandra_fail(err, status, false, info->name, error);
-        }
-        if (result == PH_EINVALID && ph_cassandra_schema_is_for_sending(info->text)) {
-            result = ph_fail(
-                err, result,
-                "keyspace %s lacks the tables for sending mail: run `posthouse schema upgrade` (%.100s)",
-                prepared->keyspace, error);
-        }
-        const char *table = result == PH_EINVALID ? ph_cassandra_schema_optional_table(info->text) : NULL;
-        if (table != NULL) {
-            result =
-                ph_fail(err, result, "keyspace %s lacks table %s: run `posthouse schema upgrade` (%.100s)",
-                        prepared->keyspace, table, error);
+            result = explain_refusal(prepared, info, status, error, err);
         }
     }
     if (result == PH_OK) {

@@ -15,6 +15,10 @@
 /* *OUT_NAME is the arena's, and empty if there is no link. */
 int ph_store_directory_link_get(struct ph_db *db, struct ph_bytes id, struct ph_arena *arena,
                                 struct ph_bytes *out_name, struct ph_error *err) PH_MUST_USE;
+/* Calls EACH for every link, until it returns something other than PH_OK. Each link costs one query, and EACH may use the store. */
+int ph_store_directory_link_each(struct ph_db *db, struct ph_arena *arena,
+                                 int (*each)(struct ph_bytes id, struct ph_bytes name, void *ctx), void *ctx,
+                                 struct ph_error *err) PH_MUST_USE;
 void ph_store_directory_link_put(struct ph_plan *plan, struct ph_bytes id, struct ph_bytes name);
 void ph_store_directory_link_remove(struct ph_plan *plan, struct ph_bytes id);
 
