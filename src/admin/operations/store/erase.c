@@ -15,6 +15,7 @@
 #include "admin/core/time_range.h"
 #include "admin/health/erasure_state.h"
 #include "base/local.h"
+#include "db/restored.h"
 #include "db/trusted_date.h"
 #include "mailbox/user/uploads.h"
 #include "net/stopping.h"
@@ -200,6 +201,43 @@ static int erase_directory(struct ph_erasure *erasure, const char *name, const c
     return ph_erasure_report(erasure, PH_ERASE_DONE, "%s", path);
 }
 
+static int is_replaced_store(const struct dirent *entry)
+{
+    const struct ph_bytes name = ph_bytes_str(entry->d_name);
+    return ph_bytes_starts(name, PH_BYTES(PH_RESTORED_ASIDE_PREFIX)) ||
+           ph_bytes_eq(name, PH_BYTES(PH_RESTORED_MOVING));
+}
+
+/* Even --force does not remove these: later restores read them, and they may have the only copy of mail under a legal hold. */
+static int report_other_stores(struct ph_erasure *erasure)
+{
+    struct ph_operation *op = erasure->op;
+    const char *data_dir = op->admin->data_dir;
+    struct dirent **entries = NULL;
+    const int count = scandir(data_dir, &entries, is_replaced_store, alphasort);
+    int result =
+        count >= 0 ? PH_OK : ph_fail_errno(op->err, PH_EUNAVAILABLE, errno, "cannot list %.180s", data_dir);
+    erasure->place = "old-store";
+    for (int i = 0; i < count; i++) {
+        const char *path = ph_arena_printf(&op->arena, "%s/%s", data_dir, entries[i]->d_name);
+        if (result == PH_OK && has_entries(path)) {
+            result = ph_erasure_report(
+                erasure, PH_ERASE_LEFT,
+                "%s has a store that was replaced: remove it once you need none of its mail", path);
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+    if (result == PH_OK && !ph_db_traits(op->admin->db)->is_local &&
+        access(ph_arena_printf(&op->arena, "%s/posthouse.db", data_dir), F_OK) == 0) {
+        result = ph_erasure_report(
+            erasure, PH_ERASE_LEFT,
+            "%s has an unused SQLite store: remove posthouse.db*, text-index.db* and segments once you need none of its mail",
+            data_dir);
+    }
+    return result;
+}
+
 static int report_kept(struct ph_erasure *erasure)
 {
     const struct ph_admin *admin = erasure->op->admin;
@@ -279,6 +317,7 @@ static int erase_all(struct ph_erasure *erasure)
     PH_TRY(result);
     PH_TRY(erase_directory(erasure, "lost", "mail that was saved after lost commits"));
     PH_TRY(erase_directory(erasure, "transfer", "account exports"));
+    PH_TRY(report_other_stores(erasure));
     PH_TRY(ph_erasure_report_queue(erasure));
     PH_TRY(erase_uploads(erasure));
     PH_TRY(ph_db_traits(admin->db)->is_local ? ph_erasure_run_local(erasure)
