@@ -390,7 +390,7 @@ static int read_file(struct apply *apply)
 {
     struct ph_buf text = PH_BUF(0);
     unsigned line = 0;
-    int result = ph_list_import_read_file(apply->call->words[0], &text, &apply->err);
+    int result = ph_list_import_read_file(apply->call->words[0], PH_YAML_BYTES_MAX, &text, &apply->err);
     result =
         result == PH_OK ? ph_yaml_tree_read(ph_buf_view(&text), &apply->root, &line, &apply->err) : result;
     ph_buf_wipe(&text);

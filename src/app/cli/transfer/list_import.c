@@ -175,13 +175,14 @@ int ph_list_import_line(struct ph_list_import *import, const struct ph_list_line
                : flush(import);
 }
 
-int ph_list_import_read_file(const char *path, struct ph_buf *out_text, struct ph_error *err)
+int ph_list_import_read_file(const char *path, size_t max_bytes, struct ph_buf *out_text,
+                             struct ph_error *err)
 {
     FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     if (in == NULL) {
         return ph_fail_errno(err, PH_EINVALID, errno, "cannot open the file");
     }
-    struct ph_buf file = PH_BUF(PH_ACCOUNT_FILE_BYTES_MAX);
+    struct ph_buf file = PH_BUF(max_bytes);
     uint8_t piece[32 * 1024];
     while (!file.has_overflowed && feof(in) == 0 && ferror(in) == 0) {
         ph_buf_append(&file, piece, fread(piece, 1, sizeof piece, in));
@@ -190,7 +191,7 @@ int ph_list_import_read_file(const char *path, struct ph_buf *out_text, struct p
     if (ferror(in) != 0) {
         result = ph_fail_errno(err, PH_EINVALID, errno, "cannot read the file");
     } else if (file.has_overflowed) {
-        result = ph_fail(err, PH_ELIMIT, "the file is larger than 512 MiB: split it");
+        result = ph_fail(err, PH_ELIMIT, "the file is larger than %zu MiB: split it", max_bytes >> 20);
     } else {
         result = ph_account_text_decode(ph_buf_view(&file), out_text, err);
     }
@@ -224,7 +225,8 @@ static int run(struct ph_list_import *import,
                int (*read)(struct ph_list_import *import, struct ph_bytes text))
 {
     struct ph_buf text = PH_BUF(0);
-    int result = ph_list_import_read_file(import->call->words[0], &text, &import->err);
+    int result =
+        ph_list_import_read_file(import->call->words[0], PH_ACCOUNT_FILE_BYTES_MAX, &text, &import->err);
     if (result == PH_OK) {
         result = read(import, ph_buf_view(&text));
     }

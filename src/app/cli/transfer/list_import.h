@@ -28,8 +28,10 @@ struct ph_list_import {
 int ph_list_import_run(const struct ph_cli_call *call,
                        int (*read)(struct ph_list_import *import, struct ph_bytes text));
 
-/* Reads PATH, or standard input for "-", as UTF-8 with LF line ends. The caller wipes *OUT_TEXT. */
-int ph_list_import_read_file(const char *path, struct ph_buf *out_text, struct ph_error *err) PH_MUST_USE;
+/* Reads PATH, or standard input for "-", as UTF-8 with LF line ends. The caller wipes *OUT_TEXT.
+ * PH_ELIMIT: it has more than MAX_BYTES, and the rest was not read. */
+int ph_list_import_read_file(const char *path, size_t max_bytes, struct ph_buf *out_text,
+                             struct ph_error *err) PH_MUST_USE;
 
 /* Opens the channel unless it is open. */
 int ph_list_import_connect(struct ph_list_import *import) PH_MUST_USE;
