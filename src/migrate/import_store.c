@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/future.h"
 #include "base/mem.h"
 #include "db/ahead.h"
 #include "mailbox/cluster/mend.h"
@@ -321,6 +322,11 @@ static int add(struct putting *p, struct item *item, struct ph_plan *plan, struc
     message.message_id =
         item->is_begun ? item->before.message_id : ph_uuid_gen_next(ph_mailboxes_ids(p->store->mailboxes));
     item->message_id = message.message_id;
+    /* Retention counts its grace period from the id, or from the save date if the id is in the future. */
+    if (ph_is_future((int64_t)(ph_uuid_unix_us(&message.message_id) / 1000),
+                     ph_real_ms(ph_mailboxes_ids(p->store->mailboxes)->clock))) {
+        origin.save_date_ms = 0;
+    }
     message.header_blob = blobs[0].id;
     message.body_blob = blobs[1].id;
     const struct ph_access access = {.is_administrator = true, .by = p->into->by};

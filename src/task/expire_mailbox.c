@@ -38,6 +38,8 @@ struct visit {
     const struct ph_expire_folder *folder;
     struct ph_trusted_date date;
     uint64_t now_ms; /* of `date` */
+    int64_t wall_ms;
+    bool is_clock_behind;
     uint64_t age_ms;
     bool has_age;
     bool follows_expires;
@@ -130,10 +132,14 @@ static uint64_t counted_from(const struct visit *v, uint64_t stamp_ms)
     return (uint64_t)ph_trusted_stamp_ms(&v->date, (int64_t)stamp_ms);
 }
 
-/* An import keeps the dates of its source, but gives the message a new id. */
+/* An import keeps the dates of its source, but gives the message a new id. Ids never go back, so after a wrong date they stay in the
+ * future and say nothing about the arrival. An import then keeps no save date either (migrate/import_store.c). */
 static uint64_t arrival_ms(const struct visit *v, const struct ph_uuid *id, int64_t save_date_ms)
 {
-    const uint64_t stored_ms = ph_uuid_is_time(id) ? ph_uuid_unix_us(id) / 1000 : 0;
+    const uint64_t id_ms = ph_uuid_is_time(id) ? ph_uuid_unix_us(id) / 1000 : 0;
+    const bool is_id_wrong =
+        save_date_ms > 0 && !v->is_clock_behind && ph_is_future((int64_t)id_ms, v->wall_ms);
+    const uint64_t stored_ms = is_id_wrong ? 0 : id_ms;
     const uint64_t saved_ms = save_date_ms > 0 ? (uint64_t)save_date_ms : 0;
     return later(later(counted_from(v, stored_ms), counted_from(v, saved_ms)),
                  counted_from(v, v->folder->moved_ms));
@@ -154,7 +160,9 @@ static int take_message(const struct ph_message_viewed *message, void *ctx, stru
                             : v->age_ms == 0
                                 ? 0
                                 : counted_from(v, (uint64_t)message->internal_date_ms) + v->age_ms;
-    const uint64_t due_ms = later(old_ms, wait_ends_ms(v, &message->message_id, message->save_date_ms));
+    /* Assume the earliest save date if the listing has none. confirm() reads the real one. */
+    const int64_t saved_ms = message->save_date_ms > 0 ? message->save_date_ms : 1;
+    const uint64_t due_ms = later(old_ms, wait_ends_ms(v, &message->message_id, saved_ms));
     if (due_ms < v->now_ms + v->grace_ms) {
         v->last_uid = later(v->last_uid, message->uid);
     }
@@ -336,6 +344,8 @@ int ph_expire_mailbox(struct ph_expiry *e, const struct ph_expire_folder *folder
                       .folder = folder,
                       .date = date,
                       .now_ms = (uint64_t)date.now_ms,
+                      .wall_ms = ph_real_ms(e->options->clock),
+                      .is_clock_behind = ph_trusted_date_status(e->walk.db).state == PH_DATE_BEHIND,
                       .found = {.user = folder->mailbox.user, .mailbox = folder->mailbox.name}};
     bool is_concerned = false;
     ph_arena_init(&v.arena, ARENA_BYTES);

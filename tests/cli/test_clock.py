@@ -128,6 +128,16 @@ def test_records_from_the_future_have_no_lasting_effect(site):
     assert ["future" in item["text"] for item in site.json("attention")["items"] if item["kind"] == "backup"] == [True]
 
 
+def test_retention_applies_to_mail_that_arrives_after_a_date_in_the_future(site):
+    move_to(site, 300).cli("deliver", USER, stdin=b"Subject: from the future\n\nText\n")
+    move_to(site, 0).cli("deliver", USER, stdin=b"Subject: afterwards\n\nText\n")
+    expire_all(site)
+    assert counts(site)[0] == 3
+    move_to(site, 60).cli("clock", "confirm")
+    site.cli("retention", "apply", "--yes")
+    assert counts(site)[0] == 1
+
+
 def test_mail_from_a_clock_that_was_behind_is_not_old(site):
     move_to(site, -366)
     assert (state(site), health(site)) == ("behind", "degraded")
