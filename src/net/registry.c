@@ -177,14 +177,18 @@ int ph_registry_add_client(struct ph_pool *pool, struct ph_conn *conn)
     return result;
 }
 
+enum { OPERATOR_CONNECTIONS = 16 };
+
 const char *ph_registry_add(struct ph_pool *pool, struct ph_conn *conn)
 {
     pthread_mutex_lock(&pool->list_lock);
     link_locked(pool, conn);
     pool->connection_count++;
     pool->accepted++;
+    /* An operator must be able to list and close the connections of a full server. */
+    const unsigned extra = conn->listener->options.service->is_for_operators ? OPERATOR_CONNECTIONS : 0;
     const char *trouble =
-        pool->connection_count > pool->options.connections_max ? "too many connections" : NULL;
+        pool->connection_count > pool->options.connections_max + extra ? "too many connections" : NULL;
     /* Behind a proxy the address is not known yet. */
     if (trouble == NULL && !conn->listener->options.has_proxy_header) {
         trouble = count_locked(pool, conn);

@@ -210,7 +210,8 @@ static void check_connections(const struct ph_health_options *options, struct ph
     if (ph_pool_is_draining(options->admin->pool)) {
         find(finding, PH_UNHEALTHY, "draining: the server stops when its sessions have ended");
     } else if (stats.connections > options->connections_max / 10 * 9) {
-        find(finding, PH_DEGRADED, "%u connections are open; the limit is %u (limits.connections)",
+        find(finding, PH_DEGRADED,
+             "%u connections are open; the limit is %u (limits.connections, or the open file limit)",
              stats.connections, options->connections_max);
     }
 }

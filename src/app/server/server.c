@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/resource.h>
@@ -44,22 +45,50 @@ static bool serves_mail(const struct ph_server *server)
 
 /* ---- The process ---- */
 
+static rlim_t descriptors_per_connection(const struct ph_config_root *root)
+{
+    return ph_server_has_front(root) ? 2 : 1;
+}
+
+/* Returns limits.connections, or as many as the open file limit allows. Clients must not take the descriptors of the store and of the
+ * admin socket. */
+static unsigned connections_max(const struct ph_config_root *root)
+{
+    struct rlimit limit = {.rlim_cur = RLIM_INFINITY};
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    const rlim_t others = limit.rlim_cur / 2 < OTHER_DESCRIPTORS ? limit.rlim_cur / 2 : OTHER_DESCRIPTORS;
+    const rlim_t allowed = (limit.rlim_cur - others) / descriptors_per_connection(root);
+    return allowed < root->limits.connections ? (unsigned)allowed : root->limits.connections;
+}
+
 static void raise_descriptors(const struct ph_server *server)
 {
+    const struct ph_config_root *root = server->config->root;
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         return;
     }
     limit.rlim_cur = limit.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &limit);
-    const rlim_t each = ph_server_has_front(server->config->root) ? 2 : 1;
-    rlim_t wanted = (each * server->config->root->limits.connections) + OTHER_DESCRIPTORS;
+    rlim_t wanted = (descriptors_per_connection(root) * root->limits.connections) + OTHER_DESCRIPTORS;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < wanted) {
-        ph_log_event(&server->log, PH_LOG_WARNING, "few-descriptors",
-                     "the limit is %llu file descriptors, but limits.connections = %u needs %llu",
-                     (unsigned long long)limit.rlim_cur, server->config->root->limits.connections,
-                     (unsigned long long)wanted);
+        ph_log_event(
+            &server->log, PH_LOG_WARNING, "few-descriptors",
+            "the limit is %llu file descriptors, but limits.connections = %u needs %llu; admitting %u connections",
+            (unsigned long long)limit.rlim_cur, root->limits.connections, (unsigned long long)wanted,
+            connections_max(root));
     }
+}
+
+/* glibc raises both thresholds whenever a larger block is freed, up to 32 and 64 MiB. Each thread's arena then keeps that much
+ * freed memory. Setting them ends that adjustment. */
+static void return_large_blocks(void)
+{
+#ifdef __GLIBC__
+    enum { MAPPED_BYTES = 1 << 20 };
+    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES); /* NOLINT(concurrency-mt-unsafe): no other thread yet */
+    (void)mallopt(M_TRIM_THRESHOLD, 2 * MAPPED_BYTES); /* NOLINT(concurrency-mt-unsafe): the same */
+#endif
 }
 
 /* Root read them at the start; a reload comes without root. */
@@ -222,7 +251,7 @@ static int open_pool(struct ph_server *server, struct ph_error *err)
     const struct ph_pool_options options = {
         .workers = root->workers.threads,
         .threads_max = root->workers.threads_max,
-        .connections_max = root->limits.connections,
+        .connections_max = connections_max(root),
         .has_front = server->front.front != NULL,
         .connections_per_address_max = root->limits.connections_per_address,
         .unauthenticated_per_address_max = root->limits.unauthenticated_per_address,
@@ -267,7 +296,7 @@ static int open_health(struct ph_server *server, struct ph_error *err)
         .admin = &server->admin,
         .hostname = root->hostname,
         .local_datacenter = root->cassandra.local_datacenter,
-        .connections_max = root->limits.connections,
+        .connections_max = connections_max(root),
         .hash_queue_max = root->auth.hash_queue,
         .client_cas = server->client_cas.list,
         .client_ca_count = server->client_cas.count,
@@ -660,6 +689,7 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
     ph_signals_block();
     umask(077);
     raise_descriptors(server);
+    return_large_blocks();
     if (config->root->listeners_count == 0) {
         ph_log_event(&server->log, PH_LOG_WARNING, "no-listeners",
                      "no listeners are configured: only the command line can reach this server");

@@ -74,7 +74,7 @@ static void check_descriptors(struct ph_doctor *doctor, long pid)
     }
     unsigned long wanted = doctor->config->root->limits.connections + (unsigned long)OTHER_DESCRIPTORS;
     if (soft != 0 && soft < wanted) {
-        ph_doctor_wrong(doctor, "When file descriptors run out, new clients wait for the greeting.",
+        ph_doctor_wrong(doctor, "The server admits only as many connections as its open file limit allows.",
                         "raise LimitNOFILE in the unit, or lower limits.connections",
                         "the server may open %lu files, but limits.connections needs %lu", soft, wanted);
     }
