@@ -15,8 +15,9 @@ enum {
 };
 
 const struct ph_record_kind ph_record_kinds[] = {
-#define RECORD(id, name, owner, copy, ...) {id, name, PH_OWNER_##owner, PH_COPY_##copy, __VA_ARGS__},
-#define STATE(id, letter, name, owner, copy, ...) {id, name, PH_OWNER_##owner, PH_COPY_##copy, __VA_ARGS__},
+#define RECORD(id, name, owner, copy, life, ...) {id, name, PH_OWNER_##owner, PH_COPY_##copy, __VA_ARGS__},
+#define STATE(id, letter, name, owner, copy, life, ...) \
+    {id, name, PH_OWNER_##owner, PH_COPY_##copy, __VA_ARGS__},
 #define RULE(id, letter, command, owner, what, ...) \
     {id, command, PH_OWNER_##owner, PH_COPY_WITH_OWNER, what, .is_rule = true},
 #include "account/records.def"

@@ -295,3 +295,10 @@ void ph_record_unmark(struct ph_plan *plan, struct ph_record_mark mark)
 {
     ph_record_remove(plan, mark.kind, mark.owner, join("#", mark.name, plan->arena));
 }
+
+void ph_record_expire_marks(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner,
+                            int64_t now_ms)
+{
+    const struct ph_uuid id = ph_record_rows_id(kind, owner);
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_ANNOTATION_PURGE, ph_uuid_value(&id), ph_i64(now_ms));
+}

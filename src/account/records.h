@@ -88,5 +88,8 @@ int ph_record_is_marked(struct ph_db *db, const struct ph_clock *clock, struct p
 void ph_record_mark(struct ph_db *db, const struct ph_clock *clock, struct ph_plan *plan,
                     struct ph_record_mark mark, uint64_t seconds);
 void ph_record_unmark(struct ph_plan *plan, struct ph_record_mark mark);
+/* Removes the marks of OWNER that expired before NOW_MS. Only for a local store. */
+void ph_record_expire_marks(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner,
+                            int64_t now_ms);
 
 #endif

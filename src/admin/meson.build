@@ -16,6 +16,7 @@ sources = files(
   'account/group_reach.c',
   'account/interrupted.c',
   'account/journals.c',
+  'account/lifetimes.c',
   'account/name_claim.c',
   'account/rule_cleanup.c',
   'account/rule_types.c',

@@ -118,13 +118,21 @@ struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph
     return first;
 }
 
-int ph_support_put(struct ph_accounts *accounts, const struct ph_support_grant *grant, struct ph_error *err)
+int ph_support_expire(struct ph_accounts *accounts, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
     PH_LOCAL_ARENA(arena);
     for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); row != NULL; row = row->next) {
         PH_TRY(has_expired(states, row) ? drop(states, row, err) : PH_OK);
     }
+    return PH_OK;
+}
+
+int ph_support_put(struct ph_accounts *accounts, const struct ph_support_grant *grant, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_support_expire(accounts, err));
     const char *name = ph_arena_printf(
         &arena, "%s\t%s", ph_arena_strdup(&arena, ph_identity_key(states, grant->user, &arena)),
         ph_arena_strdup(&arena, ph_identity_key(states, grant->administrator, &arena)));

@@ -30,6 +30,8 @@ int ph_support_check(struct ph_accounts *accounts, struct ph_bytes user, struct 
 /* Returns the grants on USER that have not expired, or all of them if USER is empty. They are sorted by expiry, and in ARENA. */
 struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph_bytes user,
                                          struct ph_arena *arena);
+/* Deletes all grants that have expired. */
+int ph_support_expire(struct ph_accounts *accounts, struct ph_error *err) PH_MUST_USE;
 /* Adds or replaces a grant, and deletes all that have expired. */
 int ph_support_put(struct ph_accounts *accounts, const struct ph_support_grant *grant,
                    struct ph_error *err) PH_MUST_USE;

@@ -7,16 +7,19 @@
 
 #include "account/directory/directory.h"
 #include "account/last_login.h"
+#include "admin/account/lifetimes.h"
 #include "auth/delegated.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 
-enum { CHECKS_PER_CACHE_TIME = 10 };
+enum { CHECKS_PER_CACHE_TIME = 10, PURGE_INTERVAL_MS = 24 * 3600 * 1000 };
 
 struct ph_session_watch {
     const struct ph_admin *admin;
     unsigned interval_seconds;
     unsigned unflushed_seconds;
+    uint64_t purge_due_ms; /* monotonic */
     struct ph_periodic *job;
 };
 
@@ -69,6 +72,18 @@ static int store_last_logins(const struct ph_admin *admin, bool is_final, struct
     return result;
 }
 
+/* The task `deleted purge` does this too, but it recurs only on a site with a vault. A mirror copies the primary's removals. */
+static int purge_daily(struct ph_session_watch *watch, struct ph_error *err)
+{
+    const struct ph_admin *admin = watch->admin;
+    const uint64_t now_ms = ph_mono_ms(admin->clock);
+    if (!admin->is_mirror && !admin->is_handing_over && now_ms >= watch->purge_due_ms) {
+        PH_TRY(ph_lifetimes_apply(admin, PH_BYTES(""), err));
+        watch->purge_due_ms = now_ms + PURGE_INTERVAL_MS;
+    }
+    return PH_OK;
+}
+
 static int tick(void *ctx, struct ph_error *err)
 {
     struct ph_session_watch *watch = ctx;
@@ -79,6 +94,8 @@ static int tick(void *ctx, struct ph_error *err)
     watch->unflushed_seconds += watch->interval_seconds;
     if (watch->unflushed_seconds >= PH_LAST_LOGIN_FLUSH_SECONDS) {
         stored = store_last_logins(watch->admin, false, checked == PH_OK ? err : &(struct ph_error){0});
+        stored =
+            stored == PH_OK ? purge_daily(watch, checked == PH_OK ? err : &(struct ph_error){0}) : stored;
         watch->unflushed_seconds = 0;
     }
     return checked == PH_OK ? stored : checked;

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "account/holds.h"
+#include "base/array.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "db/reserve.h"
 #include "db/trusted_date.h"
@@ -549,5 +551,36 @@ int ph_vault_purge(struct ph_mailboxes *mailboxes, struct ph_bytes user, int64_t
     *out_count = picked.count;
     free(picked.list);
     ph_arena_fini(&picked.arena);
+    return result;
+}
+
+struct folder_names {
+    struct ph_arena *arena;
+    PH_ARRAY(struct ph_bytes) list;
+};
+
+static int add_folder_name(const struct ph_mailbox *mailbox, void *ctx)
+{
+    struct folder_names *names = ctx;
+    if (!ph_mailbox_name_is_inbox(mailbox->name)) {
+        ph_array_push(&names->list, ph_arena_bytes(names->arena, mailbox->name));
+    }
+    return PH_OK;
+}
+
+int ph_vault_remove_empty_folders(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct folder_names names = {.arena = &arena};
+    const struct ph_bytes vault = ph_hidden_user(user, PH_HIDDEN_VAULT, &arena);
+    int result = ph_mailbox_list(mailboxes, &administrator, vault, add_folder_name, &names, err);
+    for (size_t i = 0; result == PH_OK && i < names.list.count; i++) {
+        result = ph_mailbox_delete_empty(mailboxes, &administrator, vault, names.list.items[i], err);
+        if (result == PH_ECONFLICT || result == PH_ENOTFOUND) {
+            *err = (struct ph_error){0};
+            result = PH_OK;
+        }
+    }
+    ph_array_fini(&names.list);
     return result;
 }

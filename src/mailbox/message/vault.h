@@ -78,6 +78,10 @@ int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, const 
 /* The same with what was deleted before BEFORE_MS. */
 int ph_vault_purge(struct ph_mailboxes *mailboxes, struct ph_bytes user, int64_t before_ms, bool is_dry_run,
                    size_t *out_count, struct ph_error *err) PH_MUST_USE;
+/* Deletes the empty folders of the vault, which would keep the names of deleted mailboxes. Only for a local store, where a concurrent
+ * copy creates its folder again. */
+int ph_vault_remove_empty_folders(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                                  struct ph_error *err) PH_MUST_USE;
 
 /* ---- Between vault.c and vault_limit.c ---- */
 

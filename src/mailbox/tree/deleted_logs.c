@@ -96,12 +96,18 @@ int ph_deleted_logs_add(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
         ph_store_expunged_remove_mailbox(plan, &row->id);
         return PH_OK;
     }
-    const uint64_t kept_seconds = (uint64_t)PH_EXPUNGED_DAYS * DAY_SECONDS;
     const struct record record = {ph_real_us(mailboxes->clock) / 1000000, row->id};
     const struct ph_bytes key = key_of(&record, plan->arena);
     ph_record_put(plan, PH_RECORD_DELETED_LOGS, row->user, key, ph_bytes_from(key, SECONDS_DIGITS));
+    return ph_deleted_logs_expire(mailboxes, row->user, plan, err);
+}
+
+int ph_deleted_logs_expire(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+                           struct ph_error *err)
+{
+    const uint64_t kept_seconds = (uint64_t)PH_EXPUNGED_DAYS * DAY_SECONDS;
     const uint64_t now_s = (uint64_t)ph_trusted_ms(mailboxes->db, mailboxes->clock) / 1000;
-    return remove_before(mailboxes, row->user, now_s > kept_seconds ? now_s - kept_seconds : 0, plan, err);
+    return remove_before(mailboxes, user, now_s > kept_seconds ? now_s - kept_seconds : 0, plan, err);
 }
 
 int ph_deleted_logs_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/submission.h"
 
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "db/trusted_date.h"
 
@@ -24,6 +25,22 @@ void ph_store_submission_add(struct ph_db *db, struct ph_plan *plan, struct ph_b
     const uint64_t now_us = ph_trusted_us(db, ph_uuid_unix_us(&event->id));
     const struct ph_uuid oldest = ph_uuid_first_of_us(now_us > KEPT_US ? now_us - KEPT_US : 0);
     ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_SUBMISSION_PRUNE, ph_uuid_value(&oldest));
+}
+
+int ph_store_submission_expire(struct ph_db *db, uint64_t now_us, struct ph_error *err)
+{
+    const struct ph_uuid oldest = ph_uuid_first_of_us(now_us > KEPT_US ? now_us - KEPT_US : 0);
+    struct ph_error failure = {0};
+    int result = PH_OK;
+    while (result == PH_OK) {
+        PH_LOCAL_ARENA(arena);
+        struct ph_plan plan;
+        ph_plan_init(&plan, &arena);
+        ph_plan_require(&plan, PH_ENOTFOUND, PH_STAGE_TRUTH, PH_STMT_SUBMISSION_PRUNE,
+                        ph_uuid_value(&oldest));
+        result = ph_db_apply(db, &plan, &failure);
+    }
+    return result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", failure.text);
 }
 
 void ph_store_submission_remove_user(struct ph_plan *plan, struct ph_bytes user)

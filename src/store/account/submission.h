@@ -32,4 +32,7 @@ int ph_store_submission_newest(struct ph_db *db, struct ph_bytes user, const str
                                const struct ph_uuid *last, struct ph_uuid out_ids[PH_SUBMISSION_NEWEST_MAX],
                                size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
+/* Removes the expired events of all users from a local store. */
+int ph_store_submission_expire(struct ph_db *db, uint64_t now_us, struct ph_error *err) PH_MUST_USE;
+
 #endif

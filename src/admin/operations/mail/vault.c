@@ -2,6 +2,7 @@
 /* Messages that users deleted, for as long as the vault keeps them. */
 #include "mailbox/message/vault.h"
 #include "account/deputies.h"
+#include "admin/account/lifetimes.h"
 #include "admin/core/time_range.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/mail/search_match.h"
@@ -334,6 +335,9 @@ int ph_op_deleted_purge(struct ph_operation *op)
         result = ph_user_list(accounts, PH_BYTES(""), count_user, &purging, op->err);
         result =
             result == PH_OK ? ph_user_list(accounts, PH_BYTES(""), purge_user, &purging, op->err) : result;
+    }
+    if (result == PH_OK && !purging.is_dry_run) {
+        result = ph_lifetimes_apply(op->admin, user, op->err);
     }
     if (result == PH_OK) {
         const struct ph_op_progress progress = progress_of(&purging);

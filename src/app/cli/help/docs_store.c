@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/account/account_data.h"
+#include "admin/account/lifetimes.h"
 #include "admin/account/rule_types.h"
 #include "app/cli/help/docs.h"
 #include "auth/credential/tokens.h"
@@ -96,7 +97,7 @@ static void print_fields(const struct ph_record_kind *kind)
 
 void ph_docs_records(void)
 {
-    puts("| kind | holds | fields | owner | stored in |\n|---|---|---|---|---|");
+    puts("| kind | holds | fields | owner | lifetime | stored in |\n|---|---|---|---|---|---|");
     for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count;
          kind++) {
         if (kind->what == NULL) {
@@ -104,7 +105,7 @@ void ph_docs_records(void)
         }
         printf("| `%s` | %s | ", kind->name, kind->what);
         print_fields(kind);
-        printf(" | %s | ", owners[kind->owner]);
+        printf(" | %s | %s | ", owners[kind->owner], ph_lifetime_text(kind));
         if (ph_record_is_state(kind)) {
             printf("state `%c`%s |\n", kind->id, (kind->effects & PH_IS_GUARD) != 0 ? ", a guard" : "");
         } else if (kind->tables == NULL) {
