@@ -17,6 +17,7 @@ struct ph_accounts {
     struct ph_db *db;
     char *default_domain; /* canonical, or NULL */
     bool is_shared_with_james;
+    atomic_bool awaits_set_up; /* account/set_up.h */
     struct ph_name_cache *names;
     struct ph_directory *directory; /* NULL: none is configured */
     struct ph_account_states *states;
@@ -30,6 +31,9 @@ struct ph_accounts {
 
 /* account_state.c. Returns the value of ph_account_states_mark at the last change of STATE, or 0. */
 uint64_t ph_account_state_mark_of(struct ph_account_states *states, int state);
+
+/* set_up.c. Records that the store has a domain. */
+void ph_accounts_confirm_set_up(struct ph_accounts *accounts);
 
 /* Of canonical names: PH_OK or PH_ENOTFOUND, from the cache or the store. */
 int ph_accounts_check_domain(struct ph_accounts *accounts, struct ph_bytes domain,

@@ -143,7 +143,9 @@ int ph_domain_add(struct ph_accounts *accounts, struct ph_bytes domain, struct p
         result = ph_db_apply(accounts->db, &plan, err);
         ph_name_cache_drop(accounts->names, PH_NAME_DOMAIN, domain);
     }
-    if (result == PH_ECONFLICT) {
+    if (result == PH_OK) {
+        ph_accounts_confirm_set_up(accounts);
+    } else if (result == PH_ECONFLICT) {
         ph_fail(err, result, "domain %.*s already exists", (int)domain.len, (const char *)domain.ptr);
     }
     ph_arena_fini(&arena);

@@ -32,6 +32,7 @@ sources = files(
   'name_cache.c',
   'record_kinds.c',
   'records.c',
+  'set_up.c',
   'state_cache.c',
   'state_rows.c',
   'subject.c',

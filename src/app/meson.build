@@ -121,6 +121,7 @@ sources = files(
   'server/sendmail_spool.c',
   'server/server.c',
   'server/session_watch.c',
+  'server/store_watch.c',
   'server/signals.c',
   'server/standby.c',
   'server/successor.c',
@@ -165,6 +166,7 @@ sources = files(
   'storage/site_files.c',
   'storage/site_omissions.c',
   'storage/site_restore.c',
+  'storage/store_record.c',
 )
 sources += with_cassandra ? files('storage/cassandra.c', 'storage/cassandra_profile.c', 'storage/cassandra_reader.c') : files('storage/cassandra_absent.c')
 needs = [cyaml, yaml, jansson, openssl, seccomp, systemd]

@@ -6,6 +6,7 @@
 #include "account/address.h"
 #include "account/directory/directory.h"
 #include "account/identity.h"
+#include "account/set_up.h"
 #include "account/subject.h"
 #include "account/user_name.h"
 #include "auth/auth-private.h"
@@ -107,6 +108,7 @@ int ph_auth_find_account(struct ph_accounts *accounts, struct ph_bytes name, str
     struct ph_bytes canonical = {0};
     int result = has_domain ? ph_address_canonical(name, arena, &canonical, err)
                             : ph_local_part_canonical(name, arena, &canonical, err);
+    result = result == PH_OK ? ph_accounts_check_set_up(accounts, err) : result;
     if (result == PH_OK && !has_domain) {
         result = ph_user_of_login(accounts, canonical, arena, &canonical, err);
         if (result == PH_ENOTFOUND) {

@@ -24,6 +24,7 @@
 #include "account/address.h"
 #include "account/directory/directory.h"
 #include "account/last_login.h"
+#include "account/set_up.h"
 #include "account/user_name.h"
 #include "auth/access.h"
 #include "auth/auth-private.h"
@@ -362,6 +363,10 @@ static int take_name(struct ph_login *login, struct ph_bytes name)
     result = ask_throttle(login);
     if (result != PH_OK || !login->is_name) {
         return result;
+    }
+    if (ph_accounts_check_set_up(login->auth->options.accounts, &login->error) != PH_OK) {
+        login->delay_ms = 0;
+        return login->error.code = PH_EUNAVAILABLE;
     }
     result = has_domain ? PH_OK : complete_name(login);
     result = result == PH_OK ? respell_name(login) : result;

@@ -49,6 +49,7 @@ sources = files(
   'sqlite/last_activity.c',
   'sqlite/log_file.c',
   'sqlite/open.c',
+  'sqlite/open_files.c',
   'sqlite/page_cache.c',
   'sqlite/page_layout.c',
   'sqlite/reader.c',

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "account/account_state.h"
+#include "account/set_up.h"
 #include "base/mem.h"
 #include "blob/spool_pool.h"
 #include "delivery/counting.h"
@@ -310,7 +311,8 @@ int ph_delivery_add_address(struct ph_delivery *delivery, struct ph_bytes addres
     if (rc != PH_OK) {
         return rc;
     }
-    rc = ph_delivery_resolve(delivery, address, may_relay, &resolved, &reason);
+    rc = ph_accounts_check_set_up(delivery->shared->options.accounts, &reason);
+    rc = rc == PH_OK ? ph_delivery_resolve(delivery, address, may_relay, &resolved, &reason) : rc;
     rc = rc == PH_OK ? ph_owner_check_recipient(delivery, &resolved, &reason) : rc;
     rc = rc == PH_OK ? ph_access_check_envelope(delivery, &resolved, &reason) : rc;
     rc = rc == PH_OK ? ph_owner_check_share(delivery, address, &resolved, &reason) : rc;

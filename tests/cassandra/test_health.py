@@ -18,6 +18,7 @@ def server(make_keyspace, request):
 
 
 def test_health(server):
+    server.domain_add("example.org")
     found = {one["componentName"]: one["status"] for one in json.loads(server.cli("--json", "health").stdout)}
     assert found["store"] == found["content"] == found["cassandra"] == "healthy"
 

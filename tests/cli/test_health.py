@@ -19,6 +19,7 @@ def health(server, *words):
 
 
 def test_a_server_that_works(online):
+    online.domain_add("example.org")
     code, found = health(online)
     assert code == 0
     assert set(found) == COMPONENTS

@@ -24,7 +24,9 @@ def server() -> Iterator[Any]:
     with contextlib.ExitStack() as stack:
         names = stack.enter_context(NameServer({}, port=0))
         settings = {"problems": {"check_seconds": 1}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"}}
-        yield stack.enter_context(Store(settings=SETTINGS | settings, listeners=listeners()))
+        store = stack.enter_context(contextlib.closing(Store(settings=SETTINGS | settings, listeners=listeners())))
+        store.domain_add("example.org")
+        yield store.start()
 
 
 def problems(server: Any) -> dict[str, Any]:
@@ -80,7 +82,8 @@ def test_a_failed_backup_is_found_unasked_and_keeps_its_beginning(server: Any) -
 
 
 def test_an_unusable_password_hash_is_a_problem_of_the_domain_until_a_new_one_is_set(server: Any) -> None:
-    server.add_alice().stop()
+    server.user_add(USER, PASSWORD)
+    server.stop()
     change(server, "UPDATE user SET alg = 'unheard-of'")
     assert with_password(server.start(), "pop3", USER, PASSWORD) == DENIED
     with repairing(server, "password-hash", USER) as problem:
@@ -90,7 +93,8 @@ def test_an_unusable_password_hash_is_a_problem_of_the_domain_until_a_new_one_is
 
 
 def test_a_history_that_cannot_be_written_is_a_problem(server: Any) -> None:
-    history = server.add_alice().data_dir / "history"
+    server.user_add(USER, PASSWORD)
+    history = server.data_dir / "history"
     server.restart()
     shutil.rmtree(history)
     server.deliver(b"Subject: one\n\nText\n", USER)

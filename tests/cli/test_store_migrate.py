@@ -161,7 +161,9 @@ def test_wrong_targets_are_refused(stack, source):
 
 def test_a_target_with_only_queued_mail_is_refused(stack, source):
     target = store(stack, refusing_relay(stack))
-    target.start().cli("sendmail", "-f", "root@example.net", "far@example.net", stdin=letter("queued"))
+    target.start().domain_add("relay.invalid")
+    target.cli("sendmail", "-f", "root@example.net", "far@example.net", stdin=letter("queued"))
+    target.cli("domain", "remove", "relay.invalid", "--yes")
     target.stop()
     assert "holds other data (queued mail)" in refusal(source, target)
     assert "far@example.net" in target.cli("queue", "list").stdout.decode()

@@ -137,3 +137,20 @@ def test_new_mailboxes_get_a_uid_validity_above_those_of_a_burst(watcher, tmp_pa
     store.cli("restore", tmp_path / "backups", "--force")
     store.start()
     assert create(1) > highest
+
+
+def test_schema_restored_after_a_snapshot_of_the_data_directory(watcher):
+    store = watcher.store
+    assert store.code("schema", "restored") != 0
+    store.stop()
+    snapshot = shutil.copytree(store.data_dir, store.directory / "snapshot", ignore=shutil.ignore_patterns("*.sock", "reserve"))
+    watcher.use(3)
+    watcher.take_state()
+    store.stop()
+    newer = store.data_dir.rename(store.directory / "newer")
+    snapshot.rename(store.data_dir)
+    store.cli("schema", "restored")
+    watcher.use(4)
+    store.cli("mirror", "recover", newer)
+    watcher.deliver(1)
+    assert len(set(watcher.subjects.values())) == 9 and len(watcher.subjects) == 12

@@ -273,7 +273,9 @@ def test_a_backup_that_was_interrupted_leaves_nothing_in_the_way(filled):
 
 def test_a_segment_that_the_store_has_lost_is_named(filled):
     server, account, directory = filled
+    server.stop()
     (server.data_dir / "segments" / "00000001.seg").rename(server.directory / "away")
+    server.start()
     assert backup(server, directory, code=74) == "corrupt"
     assert server.cli("backup", "--verify", directory, check=False).returncode == 65
     manifest = json.loads(next(directory.rglob("manifest.json")).read_text())

@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 
 #include "account/directory/directory.h"
+#include "account/set_up.h"
 #include "acme/acme.h"
 #include "admin/core/operations.h"
 #include "admin/health/erasure_state.h"
@@ -80,6 +81,9 @@ static void check_store(const struct ph_health_options *options, struct ph_healt
     } else if (!ph_bytes_to_u64(row.state, &found_us) || found_us < now_us) {
         find(finding, PH_UNHEALTHY,
              "a test row was written, but reading it back returned old or invalid data");
+    } else {
+        /* This raises or ends its own problem, which degrades the component. */
+        (void)!ph_accounts_check_set_up(options->admin->accounts, &err);
     }
     ph_arena_fini(&arena);
 }

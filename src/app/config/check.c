@@ -278,6 +278,7 @@ static const struct {
     {3, "mail_customers", "true"},
     {3, "quota_percent", "300"},
     {3, "owner_bytes", "2147483648"},
+    {4, "check_identity", "true"},
 };
 
 static bool has_limit(struct ph_config_document *document, const char *name)

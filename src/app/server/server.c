@@ -430,9 +430,13 @@ static int lock_data_dir(struct ph_server *server, struct ph_error *err)
 
 static int try_layers(struct ph_server *server, struct ph_error *err)
 {
+    if (serves_mail(server)) {
+        return ph_layers_open_recorded(&server->layers, server->config, &server->log,
+                                       server->store_watch.record, err);
+    }
     return server->standby.mode == PH_MODE_MIRROR
                ? ph_layers_open_mirror(&server->layers, server->config, &server->log, err)
-               : ph_layers_open(&server->layers, server->config, &server->log, !serves_mail(server), err);
+               : ph_layers_open(&server->layers, server->config, &server->log, true, err);
 }
 
 /* A command that has the store open is done soon, and so is a server that is stopping. One that serves is not. */
@@ -588,6 +592,7 @@ static int start(struct ph_server *server, struct ph_error *err)
         result = ph_sendmail_listener_prepare(server, err);
     }
     if (result == PH_OK) {
+        ph_store_watch_prepare(server);
         result = ph_privileges_lower(&server->privileges, server->config, err);
     }
     if (result == PH_OK && serves_mail(server)) {
@@ -625,6 +630,9 @@ static int start(struct ph_server *server, struct ph_error *err)
     if (result == PH_OK) {
         result = ph_sandbox_calls(server->config, err);
     }
+    if (result == PH_OK) {
+        result = ph_store_watch_start(server, err);
+    }
     if (result == PH_OK && server->front.front != NULL) {
         result = ph_front_start(server->front.front, server->pool, err);
     }
@@ -656,6 +664,7 @@ static void undo(struct ph_server *server)
     if (server->login_delays != NULL) {
         ph_login_delays_free(&server->login_delays);
     }
+    ph_store_watch_fini(&server->store_watch);
     if (server->layers.config != NULL) {
         ph_layers_close(&server->layers);
     }

@@ -33,6 +33,7 @@
 #include "app/server/session_watch.h"
 #include "app/server/signals.h"
 #include "app/server/standby.h"
+#include "app/server/store_watch.h"
 #include "app/storage/layers.h"
 #include "imap/imap.h"
 #include "managesieve/managesieve.h"
@@ -55,6 +56,7 @@ struct ph_server {
     int landlock_version;
     int lock_fd; /* of the data directory, where the store has no lock; -1: none */
     struct ph_layers layers;
+    struct ph_store_watch store_watch;
     struct ph_networks plaintext_networks;
     struct ph_networks proxy_networks;
     struct ph_login_delays *login_delays;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/storage/layers.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 
 #include "account/account_state.h"
 #include "account/guards.h"
+#include "account/set_up.h"
 #include "admin/audit/audit.h"
 #include "admin/health/disk_holders.h"
 #include "app/config/client_setup.h"
@@ -21,7 +23,9 @@
 #include "app/storage/oidc.h"
 #include "app/storage/s3.h"
 #include "app/storage/site_files.h"
+#include "app/storage/store_record.h"
 #include "auth/delegated.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "base/spool_encryption.h"
@@ -120,6 +124,52 @@ int ph_layers_require_store(const struct ph_config *config, struct ph_error *err
         directory, access(directory, F_OK) == 0 ? cause : "the directory is missing");
 }
 
+static bool has_data(const struct ph_config *config, const char *name)
+{
+    PH_LOCAL_HEAP char *path = ph_layers_path(config, name);
+    struct stat info;
+    return stat(path, &info) == 0 ? info.st_size > 0 : errno != ENOENT;
+}
+
+static bool has_segments(const struct ph_config *config)
+{
+    PH_LOCAL_HEAP char *path = ph_layers_path(config, "segments");
+    DIR *directory = opendir(path);
+    bool is_found = false;
+    if (directory != NULL) {
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe): the stream is private */
+        for (const struct dirent *entry; !is_found && (entry = readdir(directory)) != NULL;) {
+            is_found = strstr(entry->d_name, ".seg") != NULL;
+        }
+        closedir(directory);
+    }
+    return is_found;
+}
+
+int ph_layers_refuse_partial_store(const struct ph_config *config, struct ph_error *err)
+{
+    /* The database is examined last, because another process may be creating the store. */
+    if ((has_data(config, "segment-mark") || has_data(config, "posthouse.db-wal") || has_segments(config)) &&
+        !has_data(config, "posthouse.db")) {
+        return ph_fail(
+            err, PH_EUNAVAILABLE,
+            "%.90s has files of a store, but posthouse.db is missing or empty: put it back, or run "
+            "`posthouse restore --force`; for a new site, move those files away",
+            config->root->data_dir);
+    }
+    return PH_OK;
+}
+
+/* Checks that opening the store will not create a database in place of a lost one. */
+static int refuse_lost_database(const struct ph_layers *layers, struct ph_error *err)
+{
+    const struct ph_config *config = layers->config;
+    PH_TRY(config->is_side_store ? PH_OK : ph_layers_refuse_partial_store(config, err));
+    return has_data(config, "posthouse.db")
+               ? PH_OK
+               : ph_store_record_check(layers->record, NULL, config->root->data_dir, err);
+}
+
 static int open_sqlite(struct ph_layers *layers, struct ph_error *err)
 {
     static const unsigned page_bytes[] = {
@@ -136,11 +186,13 @@ static int open_sqlite(struct ph_layers *layers, struct ph_error *err)
         .checkpoint_bytes = root->store.checkpoint_bytes,
         .reserve_bytes = root->store.reserve_bytes,
         .has_slash_separator = root->mailboxes.separator == PH_CONFIG_SEPARATOR_SLASH,
+        .keeps_wal = !layers->config->is_side_store,
         .clock = &ph_clock_system,
         .log = layers->log,
     };
     struct ph_db_key_row key_row = {0};
     int result = refuse_unfinished_restore(layers->config, err);
+    result = result == PH_OK ? refuse_lost_database(layers, err) : result;
     /* An unusable key must not create a store. For an existing one, the error names the key that it needs. */
     const bool lacks_key =
         result == PH_OK && ph_app_encryption_prepare(layers->config, &key_row, NULL) != PH_OK;
@@ -287,6 +339,12 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
     }
     if (result != PH_OK) {
         return result;
+    }
+    if (!layers->is_mirror && !layers->config->is_side_store) {
+        ph_accounts_require_set_up(layers->accounts);
+    }
+    if (!layers->is_brief) { /* raises the problem, or spares the first client a read */
+        (void)!ph_accounts_check_set_up(layers->accounts, &(struct ph_error){0});
     }
     if (!layers->is_brief &&
         !is_cassandra(layers)) { /* for guards that 0.2.0 stored; the next start tries again */
@@ -576,6 +634,10 @@ static int open_all(struct ph_layers *layers, struct ph_error *err)
     if (result == PH_OK) {
         result = ph_app_encryption_open(config, layers->db, &layers->cipher, err);
     }
+    if (result ==
+        PH_OK) { /* before the segments are opened: those that this database lacks would be removed */
+        result = ph_store_record_check(layers->record, layers->db, config->root->data_dir, err);
+    }
     if (result == PH_OK) {
         result = ph_trusted_date_load(layers->db, &ph_clock_system, err);
     }
@@ -620,6 +682,14 @@ int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, con
                    bool is_brief, struct ph_error *err)
 {
     *layers = (struct ph_layers){.config = config, .log = log, .is_brief = is_brief};
+    return open_all(layers, err);
+}
+
+int ph_layers_open_recorded(struct ph_layers *layers, const struct ph_config *config,
+                            const struct ph_log *log, const struct ph_store_record *record,
+                            struct ph_error *err)
+{
+    *layers = (struct ph_layers){.config = config, .log = log, .record = record};
     return open_all(layers, err);
 }
 

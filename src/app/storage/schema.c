@@ -4,7 +4,11 @@
 #include <unistd.h>
 
 #include "account/guards.h"
+#include "admin/recovery/recovery.h"
+#include "app/storage/ask.h"
 #include "app/storage/layers.h"
+#include "base/local.h"
+#include "db/restored.h"
 #include "db/sqlite/sqlite.h"
 
 static bool is_encrypted(const char *directory)
@@ -52,6 +56,26 @@ static int finalize_sqlite(const struct ph_config *config, ph_sqlite_schema_each
     return result;
 }
 
+/* The age of the copy is unknown. The floor of db/restored.h, which grows with the date, stands in for it. */
+static int skip_sqlite_numbers(const struct ph_config *config, ph_sqlite_schema_each *each, void *ctx,
+                               struct ph_error *err)
+{
+    struct ph_log log;
+    PH_LOCAL(ph_layers_close) struct ph_layers layers = {0};
+    ph_log_init(&log, STDERR_FILENO, PH_LOG_KV, PH_LOG_WARNING, &ph_clock_system);
+    PH_TRY(ph_layers_require_store(config, err));
+    PH_TRY(ph_become_owner(config->root->data_dir, err));
+    PH_TRY(ph_layers_open(&layers, config, &log, true, err));
+    if (layers.is_mirror) {
+        return ph_fail(err, PH_EINVALID, "this store is a mirror's copy, which issues no UIDs");
+    }
+    const struct ph_admin admin = ph_layers_admin(&layers);
+    PH_TRY(ph_db_skip_numbers(layers.db, 0, err));
+    PH_TRY(ph_recovery_prepare(&admin, &admin, err)); /* for `mirror recover` */
+    each("UIDs and MODSEQs now continue above any that were issued after this copy was made", NULL, ctx);
+    return PH_OK;
+}
+
 static void advise_on_sqlite(const char *directory, const struct ph_app_schema_request *request, void *ctx)
 {
     bool is_finalized = true;
@@ -79,7 +103,7 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
                        "a SQLite store is created automatically when the server first starts");
     }
     if (request->work == PH_APP_SCHEMA_RESTORED) {
-        return ph_fail(err, PH_EINVALID, "use posthouse restore to restore a SQLite store");
+        return skip_sqlite_numbers(config, each, ctx, err);
     }
     if (request->work == PH_APP_SCHEMA_STOP_DERIVED) {
         return ph_fail(err, PH_EINVALID,
@@ -90,7 +114,8 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
     }
     /* Deployment scripts run an upgrade before the first start too. It then does nothing. */
     const bool is_upgrade = request->work == PH_APP_SCHEMA_UPGRADE;
-    int result = is_upgrade ? PH_OK : ph_layers_require_store(config, err);
+    int result =
+        is_upgrade ? ph_layers_refuse_partial_store(config, err) : ph_layers_require_store(config, err);
     if (result == PH_OK) {
         result = ph_sqlite_schema_work(config->root->data_dir, is_upgrade, each, ctx, err);
     }

@@ -453,6 +453,22 @@ int ph_appender_care(struct ph_appender *appender, struct ph_error *err)
     return result;
 }
 
+int ph_appender_check_paths(struct ph_appender *appender, struct ph_error *err)
+{
+    int result = PH_OK;
+    pthread_mutex_lock(&appender->caring); /* no segment leaves the list without it */
+    pthread_mutex_lock(&appender->lock);
+    for (const struct ph_open_segment *segment = appender->segments; segment != NULL && result == PH_OK;
+         segment = segment->next) {
+        pthread_mutex_unlock(&appender->lock);
+        result = ph_segment_check_path(appender->options.files, segment->file, err);
+        pthread_mutex_lock(&appender->lock);
+    }
+    pthread_mutex_unlock(&appender->lock);
+    pthread_mutex_unlock(&appender->caring);
+    return result;
+}
+
 int ph_appender_retire(struct ph_appender *a, uint32_t number, struct ph_error *err)
 {
     int result = PH_OK;

@@ -84,6 +84,9 @@ int ph_appender_retire(struct ph_appender *appender, uint32_t number, struct ph_
 /* Records the verified marks as they are, once nobody appends any more. Nothing where a sync failed. */
 int ph_appender_mark(struct ph_appender *appender, struct ph_error *err) PH_MUST_USE;
 
+/* Calls ph_segment_check_path for each segment that is not sealed. */
+int ph_appender_check_paths(struct ph_appender *appender, struct ph_error *err) PH_MUST_USE;
+
 /* The number of the segment that is appended to; 0: none yet. */
 uint32_t ph_appender_active(struct ph_appender *appender);
 bool ph_appender_is_broken(struct ph_appender *appender);

@@ -11,9 +11,11 @@
 
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/format/record.h"
 #include "blob/segment/borrowed.h"
+#include "db/sqlite/open_files.h"
 
 enum { BUCKETS = 64, NAME_MAX_BYTES = 24, ZEROS_AT_ONCE = 64 * 1024 };
 
@@ -191,6 +193,21 @@ int ph_segment_create(struct ph_segment_files *files, uint32_t number, uint64_t 
     }
     close(fd);
     return result;
+}
+
+int ph_segment_check_path(const struct ph_segment_files *files, const struct ph_segment_file *file,
+                          struct ph_error *err)
+{
+    char name[NAME_MAX_BYTES] = "";
+    struct stat opened;
+    PH_LOCAL_BUF(path, SIZE_MAX);
+    if (file != NULL) {
+        format_name(file->number, name);
+    }
+    ph_buf_printf(&path, "%s/%s", files->directory, name);
+    return fstat(file != NULL ? file->fd : files->directory_fd, &opened) == 0
+               ? ph_open_file_check(ph_buf_cstr(&path), &opened, err)
+               : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "%.160s", ph_buf_cstr(&path));
 }
 
 /* ---- Descriptors ---- */

@@ -61,6 +61,10 @@ int ph_segment_remove(struct ph_segment_files *files, uint32_t number, struct ph
 /* The next hold opens the name anew: another file may have it by now. */
 void ph_segment_forget(struct ph_segment_files *files, uint32_t number);
 
+/* Compares the held FILE, or the directory if it is NULL, with its path. Fails like ph_open_file_check. */
+int ph_segment_check_path(const struct ph_segment_files *files, const struct ph_segment_file *file,
+                          struct ph_error *err) PH_MUST_USE;
+
 /* PH_ENOTFOUND: no such file. */
 int ph_segment_hold(struct ph_segment_files *files, uint32_t number, struct ph_segment_file **out_file,
                     struct ph_error *err) PH_MUST_USE;

@@ -28,6 +28,7 @@
 #include <sys/syscall.h>
 
 #include "base/mem.h"
+#include "blob/segment/open_files.h"
 #include "blob/segment/rollback.h"
 #include "blob/segment/store-private.h"
 #include "db/encryption.h"
@@ -321,6 +322,20 @@ void ph_segment_store_close(struct ph_blob_store **base)
     free(store->spool_directory);
     free(store);
     *base = NULL;
+}
+
+int ph_segment_store_check_open_files(struct ph_blob_store *base, struct ph_error *err)
+{
+    struct ph_segment_store *store = (struct ph_segment_store *)base;
+    int result = ph_segment_check_path(store->files, NULL, err);
+    result = result == PH_OK ? ph_appender_check_paths(store->appender, err) : result;
+    /* A compaction can take minutes, and must not delay the checks above. */
+    if (result == PH_OK && pthread_mutex_trylock(&store->compacting) == 0) {
+        result =
+            store->output.file == NULL ? PH_OK : ph_segment_check_path(store->files, store->output.file, err);
+        pthread_mutex_unlock(&store->compacting);
+    }
+    return result;
 }
 
 /* ---- Figures ---- */

@@ -7,7 +7,11 @@
  */
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
 
+#include "base/local.h"
+#include "base/mem.h"
 #include "db/sqlite/engine.h"
 #include "db/sqlite/guard_vfs.h"
 #include "db/sqlite/log_file.h"
@@ -102,6 +106,11 @@ static const char *const settings[] = {
     [PH_SQLITE_CHECKPOINTER] = ("PRAGMA synchronous = FULL; PRAGMA cache_size = -256;" PH_SQLITE_LIMIT_LOG),
 };
 
+const char *ph_sqlite_wal_path(const struct ph_sqlite_connection *connection)
+{
+    return sqlite3_filename_wal(sqlite3_db_filename(connection->handle, "main"));
+}
+
 int ph_sqlite_connect(struct ph_sqlite_connection *connection, const char *path, enum ph_sqlite_role role,
                       struct ph_error *err)
 {
@@ -115,6 +124,7 @@ int ph_sqlite_connect(struct ph_sqlite_connection *connection, const char *path,
     } else {
         sqlite3_busy_timeout(connection->handle, PH_SQLITE_BUSY_MS);
         sqlite3_wal_autocheckpoint(connection->handle, 0);
+        connection->keeps_wal = access(ph_sqlite_wal_path(connection), F_OK) == 0;
         result = ph_sqlite_exec(connection, settings[role], err);
     }
     if (result != PH_OK) {
@@ -123,8 +133,24 @@ int ph_sqlite_connect(struct ph_sqlite_connection *connection, const char *path,
     return result;
 }
 
+/* Replaces the log that the last connection has removed. SQLITE_FCNTL_PERSIST_WAL would leave a stale -shm file too. */
+static void create_empty_wal(const char *path, const struct stat *database)
+{
+    const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, database->st_mode & 0666);
+    if (fd >= 0) {
+        if (geteuid() == 0) {
+            (void)!fchown(fd, database->st_uid, database->st_gid);
+        }
+        close(fd);
+    }
+}
+
 void ph_sqlite_disconnect(struct ph_sqlite_connection *connection)
 {
+    struct stat database;
+    const bool keeps_wal = connection->handle != NULL && connection->keeps_wal &&
+                           stat(sqlite3_db_filename(connection->handle, "main"), &database) == 0;
+    PH_LOCAL_HEAP char *wal_path = keeps_wal ? ph_strdup(ph_sqlite_wal_path(connection)) : NULL;
     for (unsigned i = 0; i < PH_STMT_COUNT; i++) {
         sqlite3_finalize(connection->stmts[i]);
         connection->stmts[i] = NULL;
@@ -137,6 +163,9 @@ void ph_sqlite_disconnect(struct ph_sqlite_connection *connection)
     assert(rc == SQLITE_OK);
     (void)rc;
     connection->handle = NULL;
+    if (keeps_wal) {
+        create_empty_wal(wal_path, &database);
+    }
 }
 
 /* ---- Statements ---- */

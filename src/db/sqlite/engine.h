@@ -7,6 +7,7 @@
 
 #include <pthread.h>
 #include <sqlite3.h>
+#include <sys/stat.h>
 
 #include "base/periodic.h"
 #include "db/db-private.h"
@@ -26,6 +27,7 @@ enum ph_sqlite_kept { PH_SQLITE_BEGIN, PH_SQLITE_BEGIN_READS, PH_SQLITE_COMMIT, 
 
 struct ph_sqlite_connection {
     sqlite3 *handle;
+    bool keeps_wal; /* closing leaves a write-ahead log; set if one existed when it connected */
     sqlite3_stmt *stmts[PH_STMT_COUNT + 1]; /* prepared when first used */
     sqlite3_stmt *kept[PH_SQLITE_KEPT_COUNT];
     uint8_t uuids[PH_SQLITE_PARAMS_MAX][PH_UUID_BYTES]; /* of the statement that is bound */
@@ -36,6 +38,8 @@ enum ph_sqlite_role { PH_SQLITE_READER, PH_SQLITE_WRITER, PH_SQLITE_CHECKPOINTER
 int ph_sqlite_connect(struct ph_sqlite_connection *connection, const char *path, enum ph_sqlite_role role,
                       struct ph_error *err) PH_MUST_USE;
 void ph_sqlite_disconnect(struct ph_sqlite_connection *connection);
+/* Returns the path of the write-ahead log, which lives as long as CONNECTION. */
+const char *ph_sqlite_wal_path(const struct ph_sqlite_connection *connection);
 
 /* Makes *OUT_STMT ready to step. COPY_TEXT: text and blobs may go away before it is stepped. */
 int ph_sqlite_bind(struct ph_sqlite_connection *connection, ph_stmt_id stmt, const struct ph_value *params,
@@ -218,12 +222,18 @@ int ph_sqlite_wipe(struct ph_db *db, const struct ph_erase_pace *pace, uint64_t 
 struct ph_sqlite {
     struct ph_db db;
     char *path;
+    const char *wal_path;
+    struct stat opened; /* the two files at those paths */
+    struct stat opened_wal;
     int lock_fd;
     bool is_encrypted;
     struct ph_sqlite_readers readers;
     struct ph_sqlite_writer writer;
     struct ph_sqlite_checkpointer checkpointer;
 };
+
+/* open_files.c. Notes which files the writer has opened. */
+int ph_sqlite_note_open_files(struct ph_sqlite *engine, struct ph_error *err) PH_MUST_USE;
 
 /* last_activity.c */
 int ph_sqlite_last_activity(struct ph_db *db, int64_t until_ms, int64_t *out_ms, struct ph_error *err);

@@ -162,7 +162,7 @@ static void close_engine(struct ph_db *db)
     ph_sqlite_writer_stop(&engine->writer);
     ph_sqlite_checkpointer_stop(&engine->checkpointer);
     ph_sqlite_readers_fini(&engine->readers);
-    /* The last connection moves the log into the file and removes it. */
+    /* The last connection moves the log into the file, and empties or removes it. */
     if (engine->writer.connection.handle != NULL) {
         ph_sqlite_disconnect(&engine->writer.connection);
     }
@@ -220,6 +220,8 @@ static int start(struct ph_sqlite *engine, const struct ph_sqlite_options *optio
     } while (ph_loan_retry(&loan, result));
     result = result == PH_OK ? ph_sqlite_skip_if_replaced(&engine->db, options->directory, err) : result;
     ph_loan_end(&loan);
+    result = result == PH_OK ? ph_sqlite_note_open_files(engine, err) : result;
+    engine->writer.connection.keeps_wal |= result == PH_OK && options->keeps_wal;
     if (result == PH_OK) {
         result = sync_directory(options->directory, err);
     }

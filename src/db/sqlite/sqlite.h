@@ -23,6 +23,7 @@ struct ph_sqlite_options {
     uint64_t reserve_bytes;      /* of DIRECTORY/reserve (db/reserve.h); 0: none */
     bool has_slash_separator;    /* applies only to a new store: db/separator.h */
     const char *new_key_row;     /* applies only to a new store: db/key_row.h; NULL: no encryption */
+    bool keeps_wal; /* closing leaves an empty write-ahead log, which overwrites an older one in a copy */
     const struct ph_clock *clock;
     const struct ph_log *log;
 };

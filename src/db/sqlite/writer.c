@@ -29,6 +29,7 @@
 #include "base/problems.h"
 #include "base/thread.h"
 #include "db/encrypted_values.h"
+#include "db/evidence.h"
 #include "db/sqlite/engine.h"
 #include "db/statement_ids.h"
 
@@ -251,6 +252,9 @@ static int run_transaction(struct ph_sqlite_writer *writer, unsigned from, unsig
                            enum mode mode, bool *out_is_unmet, struct ph_error *err)
 {
     *out_is_unmet = false;
+    if (ph_evidence_check_kind(writer->db->evidence, PH_PROBLEM_STORE_FILES, err) != PH_OK) {
+        return PH_EUNAVAILABLE; /* the next start would not find this commit or its content */
+    }
     uint64_t started_us = ph_mono_us(writer->db->clock);
     if (ph_sqlite_run_kept(&writer->connection, PH_SQLITE_BEGIN) != SQLITE_OK) {
         return ph_sqlite_fail(&writer->connection, err, "BEGIN IMMEDIATE");

@@ -24,6 +24,7 @@
 #include "app/server/sandbox.h"
 #include "app/setup/init.h"
 #include "app/storage/site_files.h"
+#include "app/storage/store_record.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "db/restored.h"
@@ -329,6 +330,9 @@ static int restore_embedded(struct restore *r)
     }
     result = result == PH_OK ? end_restore(r, is_resumed) : result;
     result = result == PH_OK && !r->is_dry_run ? ph_backup_mark_finished(r->target, &r->err) : result;
+    if (result == PH_OK && !r->is_dry_run) {
+        ph_store_record_forget(ph_cli_config_path(r->call));
+    }
     /* After the store, because the configuration may name files in the data directory. */
     return result == PH_OK ? restore_site(r, false) : result;
 }

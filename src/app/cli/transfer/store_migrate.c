@@ -8,6 +8,7 @@
 #include "app/cli/transfer/pass.h"
 #include "app/command/check_config.h"
 #include "app/storage/layers.h"
+#include "app/storage/store_record.h"
 #include "base/local.h"
 
 struct run {
@@ -150,6 +151,10 @@ int ph_cli_store_migrate(const struct ph_cli_call *call)
             print_text(&run.pass.counts);
         }
         code = json_array_size(run.pass.problems) > 0 && !run.pass.counts.is_complete ? EX_DATAERR : EX_OK;
+    }
+    if (code == EX_OK && run.pass.counts.is_complete) { /* either file may name the target from now on */
+        ph_store_record_forget(run.source_config->file);
+        ph_store_record_forget(run.target_config->file);
     }
     ph_channel_close(&run.pass.source);
     ph_channel_close(&run.pass.target);

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Detects open files of the embedded store that were removed, replaced, or hidden by a mount. Threads: any. Blocking: yes. */
+#ifndef PH_DB_SQLITE_OPEN_FILES_H
+#define PH_DB_SQLITE_OPEN_FILES_H
+
+#include <sys/stat.h>
+
+#include "base/error.h"
+
+struct ph_db;
+
+/* Returns PH_ECONFLICT if PATH does not lead to the open file that OPENED describes. After another error, that is not known. */
+int ph_open_file_check(const char *path, const struct stat *opened, struct ph_error *err) PH_MUST_USE;
+
+/* The same for the database and its write-ahead log. */
+int ph_sqlite_check_open_files(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A server gives no permanent answer from a store that is new, incomplete, or no longer at its path."""
+
+import contextlib
+import json
+import poplib
+import shutil
+import smtplib
+
+import pytest
+
+from conftest import PASSWORD, SETTINGS, USER, Store
+from support.problems import assert_cleared, assert_reported, problems
+
+MESSAGE = b"Subject: x\r\n\r\ntext\r\n"
+
+
+def rcpt(server, address=USER):
+    with smtplib.SMTP(*server.address("smtp"), local_hostname="client.example.net") as smtp:
+        smtp.ehlo()
+        smtp.mail("a@example.net")
+        return smtp.rcpt(address)[0]
+
+
+def send(server):
+    """Returns the code of the last reply."""
+    with smtplib.LMTP(*server.address("lmtp", "none"), local_hostname="client.example.net") as lmtp:
+        try:
+            lmtp.sendmail("a@example.net", [USER], MESSAGE)
+        except smtplib.SMTPRecipientsRefused as refusal:
+            return refusal.recipients[USER][0]
+        except smtplib.SMTPDataError as refusal:
+            return refusal.smtp_code
+    return 250
+
+
+def store_health(server):
+    return json.loads(server.cli("--json", "health", "store", check=False).stdout)[0]["status"]
+
+
+def refusal(store, *words):
+    result = store.cli(*words, check=False, timeout=20)
+    assert result.returncode == 69, result.stderr
+    return result.stderr.decode()
+
+
+def messages(store):
+    with contextlib.closing(poplib.POP3(*store.address("pop3"))) as pop3:
+        pop3.user(USER)
+        pop3.pass_(PASSWORD)
+        count = pop3.stat()[0]
+        assert all(b"text" in pop3.retr(number + 1)[1] for number in range(count))
+        return count
+
+
+@pytest.fixture
+def site():
+    """A site at level 4 that has served, and is stopped."""
+    with contextlib.closing(Store(SETTINGS | {"compatibility_level": 4, "problems": {"mail_to": []}})) as store:
+        store.start().add_alice()
+        assert send(store) == 250
+        store.stop()
+        yield store
+
+
+def test_a_store_without_a_domain_gives_only_temporary_answers(online):
+    assert (rcpt(online), rcpt(online, "postmaster"), send(online)) == (451, 451, 451)
+    with pytest.raises(poplib.error_proto, match="SYS/TEMP"):
+        messages(online)
+    assert online.code("deliver", USER, stdin=MESSAGE) == 75
+    assert assert_reported(online, "no-domain")["severity"] == "critical"
+    assert store_health(online) == "degraded"
+    online.stop()
+    assert online.code("deliver", USER, stdin=MESSAGE) == 75
+    online.start().domain_add("example.org")
+    assert not problems(online, "no-domain")
+    assert (rcpt(online), store_health(online)) == (550, "healthy")
+
+
+def test_a_gateway_needs_no_domain():
+    with Store(SETTINGS | {"outbound": {"mode": "relay", "relay_host": "127.0.0.1:1"}}) as gateway:
+        gateway.cli("relay-recipient", "add", "b@example.net")
+        assert rcpt(gateway, "b@example.net") == 250
+        assert not problems(gateway, "no-domain")
+
+
+@pytest.mark.parametrize("is_emptied", [False, True])
+def test_no_database_is_created_next_to_segments(offline, is_emptied):
+    offline.add_alice().deliver(MESSAGE, USER)
+    offline.cli("backup", offline.directory / "backup")
+    for path in [*offline.data_dir.glob("posthouse.db*"), *offline.data_dir.glob("segment-mark")]:
+        path.unlink()
+    if is_emptied:
+        (offline.data_dir / "posthouse.db").touch()
+    before = {path: path.stat().st_size for path in offline.data_dir.rglob("*")}
+    for words in (["serve"], ["domain", "add", "example.org"], ["schema", "upgrade"]):
+        assert "posthouse.db is missing or empty" in refusal(offline, *words)
+    assert {path: path.stat().st_size for path in offline.data_dir.rglob("*")} == before
+    offline.cli("restore", offline.directory / "backup", "--force")
+    assert messages(offline.start()) == 1
+
+
+def test_a_site_starts_only_on_its_own_store(site):
+    volume = site.data_dir.rename(site.directory / "volume")
+    site.data_dir.mkdir(mode=0o700)
+    assert "lost its store" in refusal(site, "serve")
+    assert not (site.data_dir / "posthouse.db").exists()
+    site.add_alice()
+    assert "has another store" in refusal(site, "serve")
+    other = site.data_dir.rename(site.directory / "other")
+    volume.rename(site.data_dir)
+    assert messages(site.start()) == 1
+    site.stop()
+    site.config["data_dir"] = str(other)
+    site.write_config()
+    record = site.directory / "posthouse.yaml.store-id"
+    assert f"remove {record}" in refusal(site, "serve")
+    record.unlink()
+    assert messages(site.start()) == 0
+
+
+def test_a_restore_replaces_the_recorded_store(site, offline):
+    offline.add_alice().cli("backup", offline.directory / "backup")
+    site.cli("restore", offline.directory / "backup", "--force", "--to", site.data_dir, "--no-keep-revocations")
+    assert messages(site.start()) == 0
+
+
+def test_a_migration_replaces_the_recorded_store(site):
+    site.config["data_dir"] = str(site.directory / "target")
+    target = site.directory / "target.yaml"
+    target.write_text(json.dumps(site.config))
+    site.cli("store", "migrate", "--to", target)
+    site.write_config()
+    assert messages(site.start()) == 1
+
+
+def test_a_record_that_cannot_be_written_is_a_problem(site):
+    record = site.directory / "posthouse.yaml.store-id"
+    record.unlink()
+    record.mkdir()
+    assert_reported(site.start(), "store-identity", str(record))
+
+
+def test_writes_are_refused_while_an_open_file_is_away(online):
+    assert send(online.add_alice()) == 250
+    [segment] = online.data_dir.glob("segments/*.seg")
+    away = segment.rename(online.directory / "away")
+    shutil.copy(away, segment)
+    assert assert_reported(online, "store-files", segment.name)["severity"] == "critical"
+    assert send(online) == 451
+    assert store_health(online) != "healthy"
+    away.rename(segment)
+    assert_cleared(online, "store-files")
+    assert send(online) == 250
+    (online.data_dir / "posthouse.db-wal").unlink()
+    assert_reported(online, "store-files", "posthouse.db-wal")
+    assert send(online) == 451
+    assert messages(online.restart()) == 2
+
+
+def test_a_second_copy_overwrites_the_log_of_the_first(online):
+    def copy():
+        shutil.copytree(online.data_dir, online.directory / "copy", dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock", "reserve"))
+
+    assert send(online.add_alice()) == 250
+    copy()
+    assert [send(online) for _ in range(20)] == [250] * 20
+    online.stop()
+    for words in (["schema", "check"], ["user", "list"], ["backup", online.directory / "backup"]):
+        assert (online.data_dir / "posthouse.db-wal").stat().st_size == 0
+        online.cli(*words)
+    copy()
+    online.config["data_dir"] = str(online.directory / "copy")
+    online.write_config()
+    assert messages(online.start()) == 21
