@@ -120,6 +120,7 @@ sources = files(
   'server/sendmail_listener.c',
   'server/sendmail_spool.c',
   'server/server.c',
+  'server/unclean_end.c',
   'server/session_watch.c',
   'server/store_watch.c',
   'server/signals.c',

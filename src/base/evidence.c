@@ -98,5 +98,9 @@ int ph_evidence_check_kind(struct ph_evidence *evidence, enum ph_problem_id id, 
 
 int ph_evidence_lookup(struct ph_evidence *evidence, int result, struct ph_error *err)
 {
-    return result == PH_ENOTFOUND && ph_evidence_check(evidence, err) != PH_OK ? PH_EUNAVAILABLE : result;
+    return result == PH_ENOTFOUND &&
+                   (check_range(evidence, 0, PH_PROBLEM_DAMAGE, err) != PH_OK ||
+                    check_range(evidence, PH_PROBLEM_DAMAGE + 1, PH_PROBLEM_COUNT, err) != PH_OK)
+               ? PH_EUNAVAILABLE
+               : result;
 }

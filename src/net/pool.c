@@ -209,6 +209,7 @@ static int start_workers(struct ph_pool *pool, struct ph_error *err)
     sigset_t old;
     /* Signals are the main thread's; a write to a closed socket must not end the process. */
     sigfillset(&all);
+    sigdelset(&all, SIGBUS); /* while it is blocked, a read error in a mapped file ends the process */
     pthread_sigmask(SIG_SETMASK, &all, &old);
     int result = ph_scheduler_start(pool->scheduler, err);
     pthread_sigmask(SIG_SETMASK, &old, NULL);

@@ -135,19 +135,44 @@ static int ask(const struct export *export, const char *operation, json_t *argum
     return export->options->ask(export->options->ask_ctx, operation, arguments, NULL, sink, out_answer, err);
 }
 
+/* Like ask, but repeats a request that met damage with `salvage`, which an older server does not know. */
+static int ask_or_salvage(struct export *export, const char *operation, json_t *arguments,
+                          const struct ph_admin_sink *sink, json_t **out_answer, struct ph_error *err)
+{
+    json_auto_t *again = json_copy(arguments);
+    const int result = ask(export, operation, arguments, sink, out_answer, err);
+    if (result != PH_ECORRUPT || export->is_in_message) {
+        return result;
+    }
+    if (export->exporter == NULL) { /* the list of mailboxes starts again */
+        json_array_clear(export->mailboxes);
+        export->counts->expected = 0;
+    }
+    json_decref(*out_answer);
+    *out_answer = NULL;
+    *err = (struct ph_error){0};
+    json_object_set_new(again, "salvage", json_true());
+    return ask(export, operation, json_incref(again), sink, out_answer, err);
+}
+
 static int export_messages(struct export *export, const json_t *mailbox, struct ph_error *err)
 {
     const struct ph_admin_sink sink = {export, take_item, take_octets};
     int64_t after = 0;
     bool has_more = true;
+    bool is_damaged = false;
     int result = PH_OK;
     while (result == PH_OK && has_more) {
         json_t *answer = NULL;
         json_t *arguments = json_pack("{s:s, s:O, s:I}", "user", export->options->user, "mailbox",
                                       json_object_get(mailbox, "name"), "after", (json_int_t)after);
-        result = ask(export, "export messages", arguments, &sink, &answer, err);
+        result = ask_or_salvage(export, "export messages", arguments, &sink, &answer, err);
         if (result == PH_OK) {
             result = end_message(export, true, err);
+        }
+        if (!is_damaged && ph_json_text(answer, "damage") != NULL) {
+            is_damaged = true;
+            say_problem(export, ph_account_export_shown_name(mailbox), ph_json_text(answer, "damage"));
         }
         int64_t last = ph_json_number(answer, "last");
         has_more = json_is_true(json_object_get(answer, "more")) && last > after;
@@ -183,6 +208,10 @@ static int export_mailbox(struct export *export, const json_t *mailbox, struct p
         ph_export_subscribe(export->exporter, name);
     }
     result = export_messages(export, mailbox, err);
+    if (result == PH_ECORRUPT && !export->is_in_message) {
+        say_problem(export, text, err->text);
+        result = PH_OK;
+    }
     if (result == PH_OK) {
         result = ph_export_mailbox_end(export->exporter, err);
     }
@@ -255,7 +284,13 @@ static int list_mailboxes(struct export *export, struct ph_error *err)
     if (arguments == NULL) {
         return ph_fail(err, PH_EINVALID, "the user name is not valid UTF-8");
     }
-    int result = ask(export, "export mailboxes", arguments, &sink, &answer, err);
+    int result = ask_or_salvage(export, "export mailboxes", arguments, &sink, &answer, err);
+    if (ph_json_text(answer, "damage") != NULL) {
+        say_problem(export, "mailboxes", ph_json_text(answer, "damage"));
+        if (json_array_size(export->mailboxes) == 0) {
+            result = ph_fail(err, PH_ECORRUPT, "cannot read the mailboxes of %.120s", export->options->user);
+        }
+    }
     json_decref(answer);
     if (result == PH_OK && json_array_size(export->mailboxes) == 0) {
         result =
@@ -285,6 +320,10 @@ int ph_account_export(const struct ph_account_export_options *options,
     }
     if (result == PH_OK && options->format == PH_EXPORT_MAILDIR && options->mailbox == NULL) {
         result = export_scripts(&export, err);
+        if (result == PH_ECORRUPT) {
+            say_problem(&export, "Sieve scripts", err->text);
+            result = PH_OK;
+        }
     }
     if (result == PH_OK && ph_export_keywords_lost(export.exporter) > 0) {
         say_problem(&export, "keywords",

@@ -83,6 +83,9 @@ static int read_mailbox(const struct ph_admin_peer *store, const char *user, jso
         json_t *answer = NULL;
         json_t *arguments = json_pack("{s:s, s:O, s:I, s:O*}", "user", user, "mailbox",
                                       json_object_get(mailbox, "name"), "after", after, "only", only);
+        if (only != NULL) { /* the caller notices a missing message */
+            json_object_set_new(arguments, "salvage", json_true());
+        }
         result = store->ask(store->ctx, "export messages", arguments, NULL, &sink, &answer, err);
         end_message(reading);
         const json_int_t last = json_integer_value(json_object_get(answer, "last"));

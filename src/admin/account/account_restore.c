@@ -128,6 +128,9 @@ static int read_batch(struct run *run, struct ph_error *err)
     json_t *arguments = json_pack("{s:s, s:O, s:I, s:o}", "user", run->restore->backup_user, "mailbox",
                                   json_object_get(run->mailbox, "name"), "after",
                                   (json_int_t)run->missing.items[run->next_missing]->uid - 1, "only", only);
+    if (run->part != NULL) {
+        json_object_set_new(arguments, "salvage", json_true());
+    }
     ph_spool_clear(&run->batch);
     run->batch_count = 0;
     PH_TRY(backup->ask(backup->ctx, "export messages", arguments, NULL, &sink, &answer, err));

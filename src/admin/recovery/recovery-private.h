@@ -28,6 +28,8 @@ int ph_recovery_identity(const struct ph_admin *admin, struct ph_source_info *ou
 /* Runs a step of admin/operations/mail/recover.h, and takes the reference to ARGUMENTS. CONTENT, OUT and OUT_ANSWER may be NULL. */
 int ph_recovery_ask(struct ph_recovery_run *run, json_t *arguments, const struct ph_buf *content,
                     struct ph_buf *out, json_t **out_answer) PH_MUST_USE;
+/* Returns RESULT, unless it is damage. That is reported as a problem of WHERE, so that the run continues. */
+int ph_recovery_skip_damage(struct ph_recovery_run *run, int result, const char *where) PH_MUST_USE;
 /* Moves the recovered keys to the baseline of the live store. */
 int ph_recovery_note(struct ph_recovery_run *run) PH_MUST_USE;
 

@@ -4,6 +4,7 @@
 
 #include "admin/recovery/recovery-private.h"
 #include "base/local.h"
+#include "db/evidence.h"
 
 static int take_content(void *ctx, struct ph_bytes bytes, struct ph_error *err)
 {
@@ -44,7 +45,26 @@ int ph_recovery_note(struct ph_recovery_run *run)
     return result;
 }
 
+int ph_recovery_skip_damage(struct ph_recovery_run *run, int result, const char *where)
+{
+    if (result != PH_ECORRUPT) {
+        return result;
+    }
+    run->recovery->problem(run->recovery->ctx, where,
+                           ph_arena_printf(run->arena, "cannot be read completely: %s", run->err->text));
+    return PH_OK;
+}
+
 /* ---- The run ---- */
+
+/* Damage can also cost flags or the last commits, which no part of the run notices. */
+static void report_damage(const struct ph_recovery *recovery)
+{
+    struct ph_error found = {0};
+    if (ph_evidence_check_kind(ph_db_evidence(recovery->old->db), PH_PROBLEM_DAMAGE, &found) != PH_OK) {
+        recovery->problem(recovery->ctx, "old store", found.text);
+    }
+}
 
 static int ask_old(void *ctx, struct ph_bytes request, ph_migration_write *write, void *write_ctx,
                    struct ph_error *err)
@@ -84,6 +104,7 @@ static int begin(struct ph_recovery_run *run)
     if (result == PH_OK && known != NULL) {
         ph_buf_bytes(&run->baseline, ph_buf_view(known));
         result = ph_baseline_read_restore(run->old.db, take_content, known, run->err);
+        result = ph_recovery_skip_damage(run, result, "the record of an earlier restore");
     }
     ph_baseline_sort(&run->baseline);
     return result;
@@ -103,11 +124,17 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
                                   .err = err};
     int result = begin(&run);
     result = result == PH_OK && recovery->user != NULL ? ph_recovery_choose(&run) : result;
-    result = result == PH_OK && run.restore != NULL ? ph_recovery_domains(&run) : result;
-    result = result == PH_OK ? ph_recovery_mail(&run) : result;
-    result = result == PH_OK ? ph_recovery_queue(&run) : result;
-    result = result == PH_OK ? ph_recovery_changes(&run) : result;
-    result = result == PH_OK && run.restore == NULL ? ph_recovery_lost_access(&run) : result;
+    result = result == PH_OK && run.restore != NULL
+                 ? ph_recovery_skip_damage(&run, ph_recovery_domains(&run), "domains")
+                 : result;
+    result = result == PH_OK ? ph_recovery_skip_damage(&run, ph_recovery_mail(&run), "users") : result;
+    result = result == PH_OK ? ph_recovery_skip_damage(&run, ph_recovery_queue(&run), "queued mail") : result;
+    result = result == PH_OK ? ph_recovery_skip_damage(&run, ph_recovery_changes(&run), "changes of settings")
+                             : result;
+    result = result == PH_OK && run.restore == NULL
+                 ? ph_recovery_skip_damage(&run, ph_recovery_lost_access(&run), "changes of access")
+                 : result;
+    report_damage(recovery);
     json_decref(run.added);
     ph_buf_fini(&run.baseline);
     ph_buf_fini(&run.recovered);

@@ -9,6 +9,7 @@
 
 #include "account/identity.h"
 #include "admin/account/account_restore.h"
+#include "admin/account/salvage.h"
 #include "admin/recovery/recovery-private.h"
 #include "base/local.h"
 #include "mailbox/acl/acl.h"
@@ -79,6 +80,30 @@ static bool is_in_baseline(const struct account *a, const struct ph_uuid *id)
     return ph_baseline_has(&a->run->baseline, PH_BASELINE_MESSAGE, ph_baseline_name(id));
 }
 
+static const char *shown_name(struct account *a, struct ph_bytes name)
+{
+    PH_LOCAL_BUF(shown, SIZE_MAX);
+    ph_mailbox_name_format(name, ph_mailboxes_separator(a->run->old.mailboxes), &shown);
+    return ph_arena_strdup(&a->arena, ph_buf_view(&shown));
+}
+
+/* Like ph_recovery_skip_damage, for MAILBOX or for its message ID, which may be NULL. */
+static int skip_damage(struct account *a, int result, const struct ph_mailbox *mailbox,
+                       const struct ph_uuid *id)
+{
+    char text[PH_UUID_TEXT_LEN + 1] = "";
+    if (result != PH_ECORRUPT) {
+        return result;
+    }
+    if (id != NULL) {
+        ph_uuid_format(id, text);
+    }
+    return ph_recovery_skip_damage(a->run, result,
+                                   ph_arena_printf(&a->arena, "%s %s%s%s", a->restore.backup_user,
+                                                   shown_name(a, mailbox->name),
+                                                   id != NULL ? ": message " : "", text));
+}
+
 static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct account *a = ctx;
@@ -87,8 +112,7 @@ static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
     struct ph_pop3_entry *entries = NULL;
     struct ph_pop3_uidls uidls = {0};
     size_t count = 0;
-    int result =
-        ph_listing_read(run->old.mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, &uidls, NULL, run->err);
+    int result = ph_salvage_listing(run->recovery->old, &mailbox->id, &entries, &count, &uidls, run->err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         struct missing one = {
             .id = entries[i].message_id, .first_id = entries[i].message_id, .has_failed = true};
@@ -100,8 +124,11 @@ static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
         if (result == PH_OK && !is_in_baseline(a, &one.first_id)) {
             result = ph_message_get(run->old.mailboxes, &administrator, mailbox, &one.id, &message, run->err);
             one.uid = message.uid;
-            ph_array_push(&folder.missing, one);
+            if (result == PH_OK) {
+                ph_array_push(&folder.missing, one);
+            }
         }
+        result = skip_damage(a, result, mailbox, &one.id);
     }
     ph_pop3_uidls_free(&uidls);
     free(entries);
@@ -111,7 +138,7 @@ static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
         folder.mailbox.name = ph_arena_bytes(&a->arena, mailbox->name);
         ph_array_push(&a->folders, folder);
     }
-    return result;
+    return skip_damage(a, result, mailbox, NULL);
 }
 
 static int note_subscription(struct ph_bytes name, void *ctx)
@@ -191,13 +218,6 @@ static void on_problem(void *ctx, const char *where, const char *text)
                       text);
 }
 
-static const char *shown_name(struct account *a, struct ph_bytes name)
-{
-    PH_LOCAL_BUF(shown, SIZE_MAX);
-    ph_mailbox_name_format(name, ph_mailboxes_separator(a->run->old.mailboxes), &shown);
-    return ph_arena_strdup(&a->arena, ph_buf_view(&shown));
-}
-
 /* Reports whether a new live mailbox NAME can inherit shares. */
 static bool has_shared_parent(const json_t *shared, const char *name)
 {
@@ -230,11 +250,11 @@ static int choose_target(struct account *a, const struct ph_mailbox *mailbox, co
     const bool is_exposed =
         sharing != NULL
             ? strcmp(sharing, ph_arena_printf(&a->arena, "%s %" PRIu32, id, mailbox->uid_validity)) != 0
-            : live_name == NULL && count <= 1 && has_shared_parent(shared, *out_name);
+            : live_name == NULL && (result != PH_OK || count <= 1) && has_shared_parent(shared, *out_name);
     if (is_exposed) {
         *out_name = ph_arena_printf(&a->arena, "Recovered-%" PRIu32, mailbox->uid_validity);
     }
-    return result;
+    return skip_damage(a, result, mailbox, NULL);
 }
 
 static int recover_folder(struct account *a, struct folder *folder)
@@ -284,10 +304,11 @@ static int recover_folders(struct account *a)
     const char *user = a->restore.backup_user;
     int result = ph_subscription_list(run->old.mailboxes, &administrator, ph_bytes_str(user),
                                       note_subscription, a, run->err);
+    result = ph_recovery_skip_damage(run, result, ph_arena_printf(&a->arena, "subscriptions of %s", user));
     result = result == PH_OK ? find_user(a) : result;
     for (size_t i = 0; result == PH_OK && a->restore.user != NULL && i < a->folders.count; i++) {
         const struct folder *folder = &a->folders.items[i];
-        result = recover_folder(a, &a->folders.items[i]);
+        result = skip_damage(a, recover_folder(a, &a->folders.items[i]), &folder->mailbox, NULL);
         for (size_t k = 0; k < folder->missing.count; k++) {
             const struct missing *one = &folder->missing.items[k];
             if (!one->has_failed) {
@@ -318,6 +339,8 @@ static int recover_account(struct ph_bytes user, void *ctx)
         .problem = on_problem,
     };
     int result = ph_mailbox_list(run->old.mailboxes, &administrator, user, note_folder, &a, run->err);
+    result = ph_recovery_skip_damage(run, result,
+                                     ph_arena_printf(&a.arena, "mailboxes of %s", a.restore.backup_user));
     if (result == PH_OK && a.folders.count > 0) {
         result = recover_folders(&a);
     } else if (result == PH_OK && run->restore != NULL) {

@@ -173,15 +173,17 @@ int ph_revocations_add(struct ph_revocations *r, const struct ph_admin *replaced
     struct ph_source_info source;
     struct replaced store = {0};
     int result = ph_recovery_identity(replaced, &source, err);
+    const bool is_same = result == PH_OK && strcmp(source.identity, r->source.identity) == 0;
     result = result == PH_OK ? read_record(replaced->db, &r->arena, &store.record, err) : result;
     if (result == PH_OK) {
         result =
             ph_access_items_read(&(struct ph_access_job){replaced, &r->arena, err}, r->backup, &store.items);
     }
     *out_kinship = is_origin(r, &store) ? PH_KIN_ORIGIN : PH_KIN_RESTORED;
-    if (result == PH_OK && strcmp(source.identity, r->source.identity) != 0) {
+    if (!is_same) {
         *out_kinship = written_us < r->backup_us ? PH_KIN_OLDER : *out_kinship;
-        *out_kinship = has_common_hash(&store.items, &r->items) ? *out_kinship : PH_KIN_NONE;
+        *out_kinship =
+            result == PH_OK && has_common_hash(&store.items, &r->items) ? *out_kinship : PH_KIN_NONE;
     }
     if (result == PH_OK && *out_kinship >= PH_KIN_RESTORED) {
         ph_array_push(&r->stores, store);

@@ -26,7 +26,8 @@ enum ph_kinship {
     PH_KIN_ORIGIN,   /* it was in use when the backup was made: add no further store */
 };
 
-/* Adds a replaced store, the newest first. WRITTEN_US is the time of its last change. */
+/* Adds a replaced store, the newest first. WRITTEN_US is the time of its last change. After PH_ECORRUPT the store is not added,
+ * and *OUT_KINSHIP is PH_KIN_NONE unless it is known to continue the backup. */
 int ph_revocations_add(struct ph_revocations *revocations, const struct ph_admin *replaced,
                        uint64_t written_us, enum ph_kinship *out_kinship, struct ph_error *err) PH_MUST_USE;
 /* Reports whether the added stores cover the whole time since the backup. */

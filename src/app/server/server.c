@@ -17,6 +17,7 @@
 #include "app/command/check_config.h"
 #include "app/config/tls_settings.h"
 #include "app/server/notify.h"
+#include "app/server/unclean_end.h"
 #include "app/storage/cassandra.h"
 #include "app/storage/route_warnings.h"
 #include "auth/delegated.h"
@@ -649,7 +650,7 @@ static int start(struct ph_server *server, struct ph_error *err)
     return result;
 }
 
-static void undo(struct ph_server *server)
+static void undo(struct ph_server *server, bool is_clean)
 {
     ph_http_services_close(&server->http);
     ph_server_end_work(server);
@@ -665,6 +666,9 @@ static void undo(struct ph_server *server)
         ph_login_delays_free(&server->login_delays);
     }
     ph_store_watch_fini(&server->store_watch);
+    if (is_clean) {
+        ph_server_note_stop(server); /* the next server may start when the store is closed */
+    }
     if (server->layers.config != NULL) {
         ph_layers_close(&server->layers);
     }
@@ -707,6 +711,7 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
     int result = start(server, &err);
     bool has_started = result == PH_OK;
     if (has_started) {
+        ph_server_note_start(server);
         result = serve(server, &err);
     }
     if (result != PH_OK) {
@@ -716,7 +721,7 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
         ph_log_end(&line);
         ph_notify_failed(err.text);
     }
-    undo(server);
+    undo(server, result == PH_OK);
     ph_periodics_free(&server->log.jobs);
     ph_problems_free(&server->log.problems);
     if (has_started) {

@@ -30,11 +30,13 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/pace.h"
 #include "base/problems.h"
 #include "blob/segment/damage.h"
 #include "blob/segment/store-private.h"
+#include "db/evidence.h"
 #include "db/statement_ids.h"
 
 enum { WINDOW_BYTES = 1 << 18, MOVES_MAX = 512, MOVED_BYTES_MAX = 8 << 20 };
@@ -363,6 +365,8 @@ static int drain_segment(struct drain *d, struct ph_error *err)
 {
     struct ph_segment_store *store = d->store;
     struct ph_segment_row row;
+    /* In a damaged database, a record without a row may still be mail. */
+    PH_TRY(ph_evidence_check_kind(ph_db_evidence(store->db), PH_PROBLEM_DAMAGE, err));
     int result = ph_segment_apply_one(store->db, err, PH_STMT_SEGMENT_STATE, ph_i64(d->number),
                                       ph_i64(PH_SEGMENT_DRAINING));
     if (result == PH_OK) {

@@ -12,6 +12,7 @@
 
 #include "base/local.h"
 #include "base/mem.h"
+#include "db/sqlite/damage.h"
 #include "db/sqlite/engine.h"
 #include "db/sqlite/guard_vfs.h"
 #include "db/sqlite/log_file.h"
@@ -22,7 +23,7 @@
 static int class_of(sqlite3 *handle, int errnum)
 {
     int extended = sqlite3_extended_errcode(handle);
-    switch (extended & 0xFF) {
+    switch (extended == SQLITE_IOERR_CORRUPTFS ? SQLITE_CORRUPT : extended & 0xFF) {
     case SQLITE_CONSTRAINT:
         /* Only a key that is taken can come from outside. */
         return extended == SQLITE_CONSTRAINT_PRIMARYKEY || extended == SQLITE_CONSTRAINT_UNIQUE ? PH_ECONFLICT
@@ -56,8 +57,18 @@ int ph_sqlite_fail(struct ph_sqlite_connection *connection, struct ph_error *err
     int code = sqlite3_errcode(connection->handle) & 0xFF;
     const char *message = sqlite3_errmsg(connection->handle);
     bool is_of_system = errnum != 0 && (code == SQLITE_IOERR || code == SQLITE_CANTOPEN);
-    return is_of_system ? ph_fail_errno(err, class, errnum, "%s: %s", what, message)
-                        : ph_fail(err, class, "%s: %s", what, message);
+    /* SQLite reports EIO as a malformed database. */
+    is_of_system = is_of_system || (code == SQLITE_CORRUPT && left_errno == EIO);
+    errnum = code == SQLITE_CORRUPT ? left_errno : errnum;
+    struct ph_error found = {0};
+    err = err != NULL ? err : &found;
+    const int result = is_of_system ? ph_fail_errno(err, class, errnum, "%s: %s", what, message)
+                                    : ph_fail(err, class, "%s: %s", what, message);
+    if (connection->db != NULL &&
+        (class == PH_ECORRUPT || sqlite3_extended_errcode(connection->handle) == SQLITE_IOERR_READ)) {
+        ph_sqlite_damage_note(connection->db, err->text);
+    }
+    return result;
 }
 
 /* ---- Life ---- */
@@ -97,7 +108,7 @@ int ph_sqlite_run_kept(struct ph_sqlite_connection *connection, enum ph_sqlite_k
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-/* Readers read the file through a map, the log through their small caches. The writer keeps the upper levels of all
+/* Readers read the file through a map (mapped_read.h), the log through their small caches. The writer keeps the upper levels of all
  * trees and the mailboxes in use. A deleted row is overwritten where its page is written anyway. */
 static const char *const settings[] = {
     [PH_SQLITE_READER] = "PRAGMA query_only = ON; PRAGMA cache_size = -1024; PRAGMA mmap_size = 1073741824",
@@ -125,7 +136,10 @@ int ph_sqlite_connect(struct ph_sqlite_connection *connection, const char *path,
         sqlite3_busy_timeout(connection->handle, PH_SQLITE_BUSY_MS);
         sqlite3_wal_autocheckpoint(connection->handle, 0);
         connection->keeps_wal = access(ph_sqlite_wal_path(connection), F_OK) == 0;
-        result = ph_sqlite_exec(connection, settings[role], err);
+        errno = 0;
+        if (sqlite3_exec(connection->handle, settings[role], NULL, NULL, NULL) != SQLITE_OK) {
+            result = ph_sqlite_fail(connection, err, path); /* this reads the header and the schema */
+        }
     }
     if (result != PH_OK) {
         ph_sqlite_disconnect(connection);

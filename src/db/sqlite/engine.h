@@ -28,6 +28,7 @@ enum ph_sqlite_kept { PH_SQLITE_BEGIN, PH_SQLITE_BEGIN_READS, PH_SQLITE_COMMIT, 
 struct ph_sqlite_connection {
     sqlite3 *handle;
     bool keeps_wal; /* closing leaves a write-ahead log; set if one existed when it connected */
+    struct ph_db *db; /* which records the damage that this connection meets; may be NULL */
     sqlite3_stmt *stmts[PH_STMT_COUNT + 1]; /* prepared when first used */
     sqlite3_stmt *kept[PH_SQLITE_KEPT_COUNT];
     uint8_t uuids[PH_SQLITE_PARAMS_MAX][PH_UUID_BYTES]; /* of the statement that is bound */
@@ -89,13 +90,14 @@ enum { PH_SQLITE_IDLE_READERS_MAX = 32 };
 struct ph_sqlite_rows;
 
 struct ph_sqlite_readers {
+    struct ph_db *db;
     const char *path;
     pthread_mutex_t lock;
     struct ph_sqlite_rows *idle; /* each with its connection; last used first */
     unsigned idle_count;
 };
 
-void ph_sqlite_readers_init(struct ph_sqlite_readers *readers, const char *path);
+void ph_sqlite_readers_init(struct ph_sqlite_readers *readers, struct ph_db *db, const char *path);
 /* Every read has ended. */
 void ph_sqlite_readers_fini(struct ph_sqlite_readers *readers);
 
@@ -217,6 +219,17 @@ int ph_sqlite_skip_numbers(struct ph_db *db, uint64_t age_s, struct ph_error *er
 int ph_sqlite_wipe(struct ph_db *db, const struct ph_erase_pace *pace, uint64_t *wiped_bytes,
                    struct ph_error *err) PH_MUST_USE;
 
+/* ---- damage.c ---- */
+
+struct ph_sqlite_damage {
+    char *path;
+    pthread_mutex_t lock;
+    atomic_uint count; /* of findings */
+};
+
+/* Restores the doubt that an earlier process has recorded. */
+void ph_sqlite_damage_load(struct ph_sqlite *engine);
+
 /* ---- open.c ---- */
 
 struct ph_sqlite {
@@ -227,6 +240,7 @@ struct ph_sqlite {
     struct stat opened_wal;
     int lock_fd;
     bool is_encrypted;
+    struct ph_sqlite_damage damage;
     struct ph_sqlite_readers readers;
     struct ph_sqlite_writer writer;
     struct ph_sqlite_checkpointer checkpointer;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A database file is the default VFS's own object, with four methods replaced and our state appended.
+ * A database file is the default VFS's own object, with six methods replaced and our state appended.
  */
 #include "db/sqlite/guard_vfs.h"
 
@@ -10,6 +10,7 @@
 
 #include <sqlite3.h>
 
+#include "db/sqlite/mapped_read.h"
 #include "db/sqlite/reset_guard.h"
 
 enum { UNSYNCED_BYTES_MAX = 2 << 20 };
@@ -42,6 +43,16 @@ static struct state *state_of(sqlite3_file *file)
 static struct ph_reset_guard *guard_of(sqlite3_file *file)
 {
     return &state_of(file)->guard;
+}
+
+static int do_read(sqlite3_file *file, void *data, int size, sqlite3_int64 offset)
+{
+    return ph_mapped_read(lower_methods, file, data, size, offset);
+}
+
+static int do_fetch(sqlite3_file *file, sqlite3_int64 offset, int size, void **out_page)
+{
+    return ph_mapped_fetch(lower_methods, file, offset, size, out_page);
 }
 
 static int do_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
@@ -89,6 +100,8 @@ static int do_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int f
     if (lower_methods == NULL) {
         lower_methods = file->pMethods;
         methods = *lower_methods;
+        methods.xRead = do_read;
+        methods.xFetch = do_fetch;
         methods.xWrite = do_write;
         methods.xShmLock = do_shm_lock;
         methods.xShmMap = do_shm_map;
@@ -105,6 +118,7 @@ static int do_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int f
 static void register_vfs(void)
 {
     static sqlite3_vfs vfs;
+    ph_mapped_read_install();
     lower = sqlite3_vfs_find(NULL);
     vfs = *lower;
     vfs.zName = vfs_name;

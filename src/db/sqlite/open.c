@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "db/evidence.h"
+#include "db/sqlite/damage.h"
 #include "db/sqlite/engine.h"
 #include "db/sqlite/page_cache.h"
 
@@ -171,6 +172,8 @@ static void close_engine(struct ph_db *db)
         close(engine->lock_fd);
     }
     ph_evidence_free(&db->evidence);
+    pthread_mutex_destroy(&engine->damage.lock);
+    free(engine->damage.path);
     free(engine->path);
     free(engine);
 }
@@ -233,6 +236,7 @@ static int start(struct ph_sqlite *engine, const struct ph_sqlite_options *optio
                                               options->clock, options->log, err);
     }
     if (result == PH_OK) {
+        engine->writer.connection.db = &engine->db;
         result = ph_sqlite_writer_start(&engine->writer, err);
     }
     return result;
@@ -364,7 +368,10 @@ int ph_sqlite_open(const struct ph_sqlite_options *options, struct ph_db **out_d
     engine->writer.log = options->log;
     bool is_small = options->batch_max != 0 && options->batch_max < PH_SQLITE_BATCH_MAX;
     engine->writer.batch_max = is_small ? options->batch_max : PH_SQLITE_BATCH_MAX;
-    ph_sqlite_readers_init(&engine->readers, engine->path);
+    engine->damage.path = path_in(options->directory, PH_DAMAGE_FILE);
+    pthread_mutex_init(&engine->damage.lock, NULL);
+    ph_sqlite_damage_load(engine);
+    ph_sqlite_readers_init(&engine->readers, &engine->db, engine->path);
     result = start(engine, options, err);
     if (result != PH_OK) {
         close_engine(&engine->db);

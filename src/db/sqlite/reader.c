@@ -23,9 +23,10 @@ struct ph_sqlite_rows {
 /* The connection whose transaction this thread's reads share. A read that is nested in one of them takes another. */
 static _Thread_local struct ph_sqlite_rows *shared;
 
-void ph_sqlite_readers_init(struct ph_sqlite_readers *readers, const char *path)
+void ph_sqlite_readers_init(struct ph_sqlite_readers *readers, struct ph_db *db, const char *path)
 {
     pthread_mutex_init(&readers->lock, NULL);
+    readers->db = db;
     readers->path = path;
     readers->idle = NULL;
     readers->idle_count = 0;
@@ -59,6 +60,7 @@ static int take(struct ph_sqlite_readers *readers, struct ph_sqlite_rows **out_r
             free(rows);
             return result;
         }
+        rows->connection.db = readers->db;
     }
     *out_rows = rows;
     return PH_OK;

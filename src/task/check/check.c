@@ -12,6 +12,8 @@
 
 #include "base/mem.h"
 #include "base/thread.h"
+#include "db/evidence.h"
+#include "db/sqlite/damage.h"
 #include "db/statement_ids.h"
 #include "task/check/check-private.h"
 
@@ -72,7 +74,10 @@ int ph_check_report(struct ph_check *check, const struct ph_check_finding *findi
     if (whole.mailbox != NULL && whole.user.len == 0) {
         find_owner(check, whole.mailbox, &arena, &whole);
     }
-    check->is_damaged |= whole.kind == PH_CHECK_DATABASE;
+    if (whole.kind == PH_CHECK_DATABASE) {
+        check->is_damaged = true;
+        ph_sqlite_damage_note(check->options->db, whole.text);
+    }
     check->had_stale |= whole.kind == PH_CHECK_LISTING_STALE || whole.kind == PH_CHECK_MAILDROP_STALE;
     check->counts->found++;
     check->counts->repaired += whole.is_repaired ? 1 : 0;
@@ -270,7 +275,10 @@ static int handle_row(struct ph_check *check, const struct ph_check_pass *pass, 
     int result = look_again(check, pass, before, row->cells, &arena, &again, &still);
     wrong &= still;
     unsigned left = wrong;
-    if (result == PH_OK && wrong != 0 && check->options->is_repairing) {
+    /* These repairs delete a row because another is absent, and a damaged page can hide that one. */
+    const unsigned absences = 1U << PH_CHECK_LISTING_STALE | 1U << PH_CHECK_MAILDROP_STALE;
+    if (result == PH_OK && wrong != 0 && check->options->is_repairing &&
+        !(check->is_damaged && (wrong & absences) != 0)) {
         result = repair_row(check, pass, &again, wrong);
         struct ph_check_row after;
         if (result == PH_OK) {
@@ -346,7 +354,10 @@ static int check_database(struct ph_check *check)
 {
     struct ph_rows *rows = NULL;
     struct ph_error reason = {0};
-    ph_stmt_id stmt = check->options->is_full ? PH_STMT_CHECK_DATABASE : PH_STMT_CHECK_DATABASE_QUICKLY;
+    /* Recorded damage may be in an index, which only the full check compares with its table. */
+    const bool is_full = check->options->is_full || ph_evidence_check_kind(ph_db_evidence(check->options->db),
+                                                                           PH_PROBLEM_DAMAGE, NULL) != PH_OK;
+    ph_stmt_id stmt = is_full ? PH_STMT_CHECK_DATABASE : PH_STMT_CHECK_DATABASE_QUICKLY;
     int result = ph_db_query_values(check->options->db, stmt, NULL, 0, &rows, &reason);
     while (result == PH_OK) {
         int next = ph_rows_next(rows, &reason);
@@ -392,11 +403,15 @@ int ph_check_run(const struct ph_check_options *options, struct ph_check_counts 
     };
     *out_counts = (struct ph_check_counts){0};
     struct ph_check check = {.options = options, .counts = out_counts, .err = err};
+    const unsigned mark = ph_sqlite_damage_mark(options->db);
     count_rows(&check);
     int result = PH_OK;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0] && result == PH_OK; i++) {
         check.rested_us = ph_mono_us(&ph_clock_system);
         result = parts[i](&check);
+    }
+    if (result == PH_OK) {
+        ph_sqlite_damage_clear(options->db, mark);
     }
     free(check.lost);
     return result;

@@ -9,10 +9,13 @@
  *         since the last was not all of it; an item {uid, error} is of a message that cannot be read. The result says {more}: there are more behind the last.
  *     export messages {user, mailbox, after, heads} -> the same without octets, and with message_id, as its field has it
  *     export messages {user, mailbox, after, only: [uid]} -> of these alone, which ascend and are behind AFTER
+ *
+ * With {salvage}, both return what a damaged database still has, and the result says {damage}: what could not be read.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "admin/account/salvage.h"
 #include "admin/operations/functions.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/tree/subscriptions.h"
@@ -31,6 +34,22 @@ struct listing {
     struct ph_operation *op;
     json_t *subscribed; /* names, as keys */
 };
+
+/* Returns RESULT, unless it is damage that the caller wants to skip. LOST says what is missing then. */
+static int skip_damage(struct ph_operation *op, int result, const char *lost)
+{
+    if (result != PH_ECORRUPT || !ph_op_flag(op, "salvage") || !ph_db_traits(op->admin->db)->is_local) {
+        return result;
+    }
+    const char *earlier = json_string_value(json_object_get(op->result, "damage"));
+    if (earlier == NULL || strstr(earlier, lost) == NULL) {
+        const char *text = ph_arena_printf(&op->arena, "%s%s%s (%s)", earlier == NULL ? "" : earlier,
+                                           earlier == NULL ? "" : "; ", lost, op->err->text);
+        json_object_set_new(op->result, "damage", ph_op_string(ph_bytes_str(text)));
+    }
+    *op->err = (struct ph_error){0};
+    return PH_OK;
+}
 
 static int note_subscription(struct ph_bytes name, void *ctx)
 {
@@ -63,12 +82,13 @@ static int each_mailbox(const struct ph_mailbox *mailbox, void *ctx)
     uint64_t uid_next;
     struct ph_pop3_entry *entries = NULL;
     size_t count = 0;
-    int result = find_uid_next(op, mailbox, &uid_next);
+    int result = skip_damage(op, find_uid_next(op, mailbox, &uid_next), "the next UID is unknown");
     if (result == PH_OK) {
         result = ph_listing_read(op->admin->mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, NULL, NULL,
                                  op->err);
     }
     free(entries);
+    result = skip_damage(op, result, "the number of messages is unknown");
     if (result != PH_OK) {
         return result;
     }
@@ -91,9 +111,11 @@ int ph_op_export_mailboxes(struct ph_operation *op)
     if (result == PH_OK) {
         result = ph_subscription_list(op->admin->mailboxes, &administrator, user, note_subscription, &listing,
                                       op->err);
+        result = skip_damage(op, result, "subscriptions are missing");
     }
     if (result == PH_OK) {
         result = ph_mailbox_list(op->admin->mailboxes, &administrator, user, each_mailbox, &listing, op->err);
+        result = skip_damage(op, result, "mailboxes are missing");
     }
     json_decref(listing.subscribed);
     return result;
@@ -322,6 +344,12 @@ int ph_op_export_messages(struct ph_operation *op)
     struct ph_message_page *page = ph_arena_alloc(&op->arena, sizeof *page);
     page->count = 0;
     result = read_page(op, &mailbox, after, page);
+    const bool is_damaged = result == PH_ECORRUPT;
+    result = skip_damage(op, result, "some messages lack their flags, or are missing");
+    if (is_damaged && result == PH_OK && page->count == 0) {
+        result = ph_salvage_page(op->admin, &mailbox, after, &op->arena, page, op->err);
+        result = skip_damage(op, result, "the remaining messages are missing");
+    }
     const json_t *only = json_object_get(op->request->arguments, "only");
     uint64_t sent = 0;
     size_t at = 0;
@@ -331,7 +359,7 @@ int ph_op_export_messages(struct ph_operation *op)
             result = send_message(op, &mailbox, &page->list[i], &sent);
         }
     }
-    bool has_more = i < page->count || page->count == PH_MESSAGE_PAGE_ROWS;
+    bool has_more = i < page->count || page->count == PH_MESSAGE_PAGE_ROWS || (is_damaged && i > 0);
     json_object_set_new(op->result, "more", json_boolean(has_more));
     json_object_set_new(op->result, "last", json_integer(i == 0 ? 0 : (json_int_t)page->list[i - 1].uid));
     return result;

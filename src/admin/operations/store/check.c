@@ -182,5 +182,8 @@ int ph_op_check(struct ph_operation *op)
         ph_op_arrived(op, &progress);
     }
     json_object_update_new(op->result, figures(&counts));
+    if (result == PH_OK && is_scrub && checking.has_damaged_database) {
+        return ph_fail(op->err, PH_ECORRUPT, "the database is damaged: `posthouse check` lists the findings");
+    }
     return result == PH_OK && !is_scrub && !checking.has_damaged_database ? ph_op_check_accounts(op) : result;
 }

@@ -22,6 +22,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/plural.h"
+#include "db/evidence.h"
 #include "db/restored.h"
 #include "task/backup/backup.h"
 #include "task/backup/unpack.h"
@@ -47,6 +48,7 @@ struct ending {
     char *temporary;
     PH_ARRAY(const char *) directories; /* of replaced stores, the newest first */
     PH_ARRAY(struct source *) sources;  /* those of them that continue the backup */
+    bool is_compared;                   /* the access that one of them gives could be read */
     bool has_unreadable;
     bool has_problems;
     struct ph_revocations *revocations;
@@ -172,12 +174,20 @@ static int read_sources(struct ending *e)
         struct ph_error cause = {0};
         source->directory = e->directories.items[i];
         result = open_source(e, source, &cause);
+        kinship = PH_KIN_NONE;
         if (result == PH_OK) {
-            result = ph_revocations_add(e->revocations, ph_channel_admin(source->store.side.channel),
-                                        written_us(e, source->directory), &kinship, &cause);
+            const struct ph_admin *admin = ph_channel_admin(source->store.side.channel);
+            result =
+                ph_revocations_add(e->revocations, admin, written_us(e, source->directory), &kinship, &cause);
+            /* Unreadable blocks may have held the last commits. */
+            e->has_unreadable |=
+                kinship >= PH_KIN_RESTORED &&
+                ph_evidence_check_kind(ph_db_evidence(admin->db), PH_PROBLEM_DAMAGE, NULL) != PH_OK;
         }
-        if (result == PH_OK && kinship >= PH_KIN_RESTORED) {
-            ph_array_push(&e->sources, source);
+        if ((result == PH_OK || result == PH_ECORRUPT) && kinship >= PH_KIN_RESTORED) {
+            ph_array_push(&e->sources, source); /* its mail may be intact */
+            e->is_compared |= result == PH_OK;
+            result = result == PH_OK ? PH_OK : skip_source(e, source->directory, result, &cause);
             continue;
         }
         close_source(source);
@@ -224,7 +234,7 @@ static const struct ph_admin *admin_of(const struct ending *e, size_t source)
 /* A dry run changes its temporary copy of the backup. */
 static int rename_domains(struct ending *e, struct ph_channel *store)
 {
-    if (!e->keeps_revocations || e->sources.count == 0) {
+    if (!e->keeps_revocations || !e->is_compared) {
         return PH_OK;
     }
     ph_channel_enter(store);
@@ -236,7 +246,7 @@ static int rename_domains(struct ending *e, struct ph_channel *store)
 
 static int keep_revocations(struct ending *e)
 {
-    if (!e->keeps_revocations || e->is_dry || e->sources.count == 0) {
+    if (!e->keeps_revocations || e->is_dry || !e->is_compared) {
         return PH_OK;
     }
     ph_channel_enter(e->restored.channel);
@@ -271,8 +281,11 @@ static int keep_mail(struct ending *e, struct ph_channel *store)
         }
     }
     if (e->has_unreadable || e->sources.count == 0) {
-        ph_cli_recovery_problem(&recovery, "newer mail",
-                                "not all recovered: a replaced store is missing or unreadable");
+        ph_cli_recovery_problem(
+            &recovery, "newer mail",
+            e->sources.count == 0
+                ? "not all recovered: a replaced store is missing or unreadable"
+                : "perhaps not all recovered: a replaced store is missing or unreadable, in whole or in part");
     }
     if (result == PH_OK) {
         json_object_set_new(e->end->report, "newer_mail", ph_cli_recovery_result(&recovery));
@@ -314,7 +327,7 @@ static int change(struct ending *e)
     int result = store != NULL && (!e->is_dry || e->keeps_mail) ? record_baseline(e, store) : PH_OK;
     result = result == PH_OK ? rename_domains(e, store) : result;
     result = result == PH_OK ? keep_revocations(e) : result;
-    if (result == PH_OK && e->is_dry && e->keeps_mail && e->keeps_revocations && e->sources.count > 0) {
+    if (result == PH_OK && e->is_dry && e->keeps_mail && e->keeps_revocations && e->is_compared) {
         json_t *ignored = json_object();
         result = ph_revocations_keep(e->revocations, ph_channel_admin(store), ignored, e->err);
         json_decref(ignored);
@@ -329,14 +342,15 @@ static int change(struct ending *e)
     ph_channel_enter(store);
     for (size_t i = 0; result == PH_OK && i < e->sources.count; i++) {
         result = ph_person_skip_keys(ph_channel_admin(store), admin_of(e, i), e->err);
+        result = result == PH_ECORRUPT ? PH_OK : result; /* no account is recovered from those pages */
     }
     if (result == PH_OK) {
         result = ph_revocations_record(ph_channel_admin(store), ph_backup_time_us(end->generation), e->err);
     }
     ph_channel_leave(store);
     if (result == PH_OK) {
-        ph_restore_audit(end->call, end->config, end->generation,
-                         e->keeps_revocations && e->sources.count > 0, store);
+        ph_restore_audit(end->call, end->config, end->generation, e->keeps_revocations && e->is_compared,
+                         store);
     }
     return result;
 }
@@ -478,7 +492,7 @@ static int run(struct ending *e)
                          "%.150s; the restore is unfinished: run it again, if need be with --no-keep-revocations",
                          cause.text);
     }
-    if (e->sources.count > 0) {
+    if (e->is_compared) {
         report(e);
     } else {
         ph_restore_warn_of_unknown_access(e->end->report);

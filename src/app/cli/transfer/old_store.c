@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Recovery from a crash writes to the database, its write-ahead log and the open segments, so those are copied into a temporary
- * directory. Full segments, which hold nearly all content, are read in place.
+ * directory. Full segments, which hold nearly all content, are read in place. An unreadable block becomes zeros in the copy,
+ * which SQLite and the checksums of the content then find.
  */
 #include "app/cli/transfer/old_store.h"
 
@@ -14,13 +15,16 @@
 #include <unistd.h>
 
 #include "app/storage/layers.h"
+#include "base/write_all.h"
 #include "blob/segment/borrowed.h"
 #include "blob/segment/rows.h"
+#include "db/sqlite/damage.h"
 #include "db/sqlite/sqlite.h"
 
 struct opening {
     const char *from; /* absolute */
     const char *to;
+    const char *unreadable; /* describes the last block that could not be read; NULL: none */
     struct ph_arena arena;
     struct ph_error *err;
 };
@@ -36,6 +40,28 @@ static int fail_file(const struct opening *o, const char *verb, const char *path
     return ph_fail_errno(o->err, ph_error_class_of_errno(errnum), errnum, "cannot %s %.200s", verb, path);
 }
 
+/* Continues a copy that has failed with EIO for one block, and returns its length like sendfile. */
+static ssize_t copy_block(struct opening *o, const char *name, int in, int out)
+{
+    uint8_t block[4096] = {0};
+    struct stat info;
+    const off_t at = lseek(out, 0, SEEK_CUR);
+    if (at < 0 || fstat(in, &info) != 0) {
+        return -1;
+    }
+    const off_t rest = (off_t)sizeof block - (at % (off_t)sizeof block);
+    const off_t length = info.st_size - at < rest ? info.st_size - at : rest;
+    if (length <= 0) {
+        return 0;
+    }
+    if (pread(in, block, (size_t)length, at) != length) {
+        o->unreadable = ph_arena_printf(&o->arena, "%s cannot be read at byte %lld", name, (long long)at);
+    }
+    return ph_write_all(out, ph_bytes_of(block, (size_t)length)) && lseek(in, at + length, SEEK_SET) >= 0
+               ? length
+               : -1;
+}
+
 /* A missing file is no error: the store reports what it lacks. */
 static int copy_file(struct opening *o, const char *name)
 {
@@ -49,6 +75,7 @@ static int copy_file(struct opening *o, const char *name)
     ssize_t sent = out < 0 ? -1 : 1;
     while (sent > 0) {
         sent = sendfile(out, in, NULL, STEP_BYTES);
+        sent = sent < 0 && errno == EIO ? copy_block(o, name, in, out) : sent;
     }
     const int result = sent == 0 ? PH_OK : fail_file(o, "copy to TMPDIR:", source);
     close(in);
@@ -89,6 +116,9 @@ static int make_copy(struct opening *o, const struct ph_config *config)
     result = result == PH_OK ? ph_sqlite_schema_work(o->to, true, ignore_upgrade, NULL, o->err) : result;
     result = result == PH_OK ? ph_sqlite_open(&options, &db, o->err) : result;
     if (result == PH_OK) {
+        if (o->unreadable != NULL) {
+            ph_sqlite_damage_note(db, o->unreadable);
+        }
         result = ph_segment_list(db, &o->arena, &list, o->err);
         ph_db_close(&db);
     }
