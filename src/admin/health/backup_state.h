@@ -23,8 +23,14 @@ json_t *ph_backup_state_arguments(const char *directory, const struct ph_backup_
 /* Returns COUNTS and what SITE (may be NULL) omits, as the result of the operation "backup". */
 json_t *ph_backup_state_result(const struct ph_backup_counts *counts, const json_t *site);
 
-/* Returns a new object with the members supported, lastSuccess and lastFailure. */
+/* Returns a new object with the members supported, lastSuccess and lastFailure. It has wentBack from when a backup finds a generation
+ * that is newer than the store until the store skips its numbers, and doubt while the store may be incomplete. */
 int ph_backup_state_read(const struct ph_admin *admin, json_t **out_state, struct ph_error *err) PH_MUST_USE;
+
+/* Commits the serial of a new backup if the store can be written. Returns such a state with the serials added. */
+json_t *ph_backup_state_begin(const struct ph_admin *admin);
+/* Returns what a STATE from either function, or NULL, means for a backup to DIRECTORY. */
+struct ph_backup_past ph_backup_state_past(const json_t *state, const char *directory);
 
 /* Evaluates such a STATE. PH_ENOTFOUND: no backup is recorded. PH_EUNAVAILABLE: the last one failed, or is two days old. */
 int ph_backup_state_check(const json_t *state, int64_t now_ms, struct ph_error *err) PH_MUST_USE;

@@ -32,8 +32,18 @@ static void add_backup(struct ph_survey *survey)
                                 .severity = result == PH_ENOTFOUND ? PH_SEVERITY_NOTICE : PH_SEVERITY_USUAL});
     }
     const json_t *success = json_object_get(state, "lastSuccess");
+    const char *went_back = ph_json_text(state, "wentBack");
+    if (went_back != NULL) {
+        ph_survey_add(survey, (struct ph_problem){PH_PROBLEM_BACKUP_NEWER, went_back});
+    }
+    if (ph_json_text(success, "gone") != NULL) {
+        const char *text =
+            ph_arena_printf(&survey->op->arena, PH_BACKUP_GONE " %s", ph_json_text(success, "gone"),
+                            ph_json_text_or_empty(success, "directory"));
+        ph_survey_add(survey, (struct ph_problem){PH_PROBLEM_BACKUP_GONE, text});
+    }
     const char *cause = ph_json_text(success, "notPruned");
-    if (result == PH_OK && cause != NULL) {
+    if (result == PH_OK && cause != NULL && went_back == NULL) {
         const char *text =
             ph_arena_printf(&survey->op->arena, "the last backup to %s removed no old generations: %s",
                             ph_json_text_or_empty(success, "directory"), cause);

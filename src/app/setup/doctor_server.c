@@ -413,6 +413,7 @@ static void check_disk_holders(struct ph_doctor *doctor, const json_t *state)
 void ph_doctor_backup(struct ph_doctor *doctor)
 {
     json_t *state = ask_server(doctor, "backup state", "the backups", ignore_item);
+    const char *gone = ph_json_text(json_object_get(state, "lastSuccess"), "gone");
     struct ph_error problem = {0};
     const int result =
         ph_backup_state_check(state, (int64_t)(ph_real_us(&ph_clock_system) / 1000U), &problem);
@@ -422,6 +423,9 @@ void ph_doctor_backup(struct ph_doctor *doctor)
         ph_doctor_wrong(doctor, "A restore would lose the mail since the last successful backup.",
                         "see journalctl -u posthouse-backup, and run posthouse backup again", "%s",
                         problem.text);
+    } else if (gone != NULL) {
+        ph_doctor_wrong(doctor, "The backups may be going to the wrong disk.",
+                        "mount the backup disk, and run posthouse backup again", PH_BACKUP_GONE, gone);
     }
     check_reach(doctor, ph_json_text_or_empty(json_object_get(state, "lastSuccess"), "directory"));
     check_disk_holders(doctor, state);

@@ -133,6 +133,43 @@ int ph_backup_admit(const struct ph_backup_options *options, struct ph_error *er
     return result;
 }
 
+/* Returns the generation that shows that the store went back without skipping its numbers, or "". Each later manifest repeats it. */
+static const char *find_newer(const struct ph_backup_past *past, const json_t *before)
+{
+    if (past->serial == 0 || (past->restored != 0 && past->restored != ph_json_number(before, "restored"))) {
+        return "";
+    }
+    const int64_t serial = ph_json_number(before, "serial");
+    const bool is_concurrent = past->serial > past->last_serial && serial > past->serial;
+    return ph_json_text_or_empty(before,
+                                 serial > past->last_serial && !is_concurrent ? "generation" : "newer");
+}
+
+/* Compares the directory with what the store knows. A doubt goes into the manifest, where every form of pruning finds it. */
+static void compare_past(struct backup *b)
+{
+    const struct ph_backup_past *past = &b->options->past;
+    struct ph_backup_counts *counts = b->counts;
+    char latest[PH_BACKUP_NAME_BYTES] = "";
+    if (ph_backup_latest(b->options->directory, latest, NULL) != PH_OK ||
+        strcmp(latest, past->recorded) < 0) {
+        memcpy(counts->gone, past->recorded, sizeof counts->gone);
+    }
+    (void)snprintf(counts->newer, sizeof counts->newer, "%s", find_newer(past, b->before));
+    if (past->serial != 0) {
+        json_object_update_new(b->manifest, json_pack("{s:I, s:I}", "serial", (json_int_t)past->serial,
+                                                      "restored", (json_int_t)past->restored));
+    }
+    if (counts->newer[0] != '\0') {
+        json_object_set_new(b->manifest, "newer", json_string(counts->newer));
+        json_object_set_new(b->manifest, "doubt", json_sprintf(PH_BACKUP_WENT_BACK, counts->newer));
+    } else if (past->doubt[0] != '\0') {
+        json_t *text = json_string(past->doubt); /* NULL if it was cut within a character */
+        json_object_set_new(b->manifest, "doubt",
+                            text != NULL ? text : json_string("see posthouse attention"));
+    }
+}
+
 static int begin(struct backup *b)
 {
     int result = make_directories(b);
@@ -204,6 +241,7 @@ int ph_backup_make(const struct ph_backup_options *options, struct ph_backup_cou
     *b = (struct backup){.options = options, .counts = out_counts, .err = err, .lock_fd = -1};
     int result = begin(b);
     if (result == PH_OK) {
+        compare_past(b);
         /* Before the database: a history that is newer than it indicates lost commits (blob/segment/rollback.h). */
         result = ph_backup_add_extra(options, b->before, b->manifest, out_counts, err);
     }

@@ -38,6 +38,22 @@ enum { PH_BACKUP_NAME_BYTES = 32, PH_BACKUP_KEEP_MAX = 100000, PH_BACKUP_IDENTIT
 enum { PH_BACKUP_SERVING_BYTES_PER_SECOND = 128 << 20 }; /* leaves the disk time for a running server */
 enum { PH_BACKUP_SUSPECTS_MAX = 512, PH_BACKUP_DAMAGE_NAMED_MAX = 10000, PH_BACKUP_DAMAGE_TEXT_BYTES = 1024 };
 
+/* Formats that take the name of a generation. */
+#define PH_BACKUP_WENT_BACK \
+    "the store went back to a state before backup %s, and needs `posthouse schema restored`"
+#define PH_BACKUP_GONE "the previous backup, %s, is no longer in the backup directory"
+
+/* What the store knows of its earlier backups. Without it, all members are zero, and nothing is compared. */
+struct ph_backup_past {
+    /* The store commits a higher serial before each backup, so a generation with one above LAST_SERIAL has a state that the store
+     * has lost. An interrupted or unrecorded backup cannot look like that. */
+    int64_t serial;
+    int64_t last_serial;
+    int64_t restored;                    /* changes whenever the store skips its numbers; 0 if it never has */
+    char recorded[PH_BACKUP_NAME_BYTES]; /* the last successful backup, if it went to this directory */
+    char doubt[160]; /* why the store may be incomplete (base/evidence.h); prevents pruning */
+};
+
 struct ph_backup_options {
     const char *data_directory;   /* of the live store, which must be open in some process */
     struct ph_backup_owner owner; /* whose rights are used to read that */
@@ -57,6 +73,7 @@ struct ph_backup_options {
     const json_t *about;   /* more members for the manifest, such as "engine" and "selection"; may be NULL */
     const char *source;    /* the identity of the store, or of a working copy's source, in hexadecimal */
     const json_t *missing; /* a list of what the copy lacks, for the manifest; may be NULL */
+    struct ph_backup_past past;
 };
 
 struct ph_backup_counts {
@@ -76,6 +93,10 @@ struct ph_backup_counts {
     bool is_made;         /* the generation has its name */
     bool has_rotted;      /* pruning found a damaged file in a generation that stays */
     char not_pruned[256]; /* why old generations were kept although the backup succeeded; else empty */
+    char newer
+        [PH_BACKUP_NAME_BYTES]; /* a generation that is newer than the store, which went back; else empty */
+    char gone
+        [PH_BACKUP_NAME_BYTES]; /* the recorded generation, if the directory had neither it nor a later one */
 };
 
 /* Computes the identity of DB, which a restored store keeps. */

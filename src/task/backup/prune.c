@@ -113,6 +113,9 @@ static int note_used(struct pruning *p, size_t index)
     if (is_newest && (lacks_some || has_damage)) {
         result = ph_fail(p->err, PH_ECORRUPT, "generation %s %s that older ones may hold", generation,
                          lacks_some ? "lacks segments or messages" : "has damaged copies of messages");
+    } else if (is_newest && ph_json_text(manifest, "doubt") != NULL) {
+        result = ph_fail(p->err, PH_ECONFLICT, "generation %s may lack mail that older ones hold: %s",
+                         generation, ph_json_text(manifest, "doubt"));
     }
     const json_t *entry = NULL;
     for (size_t i = 0; result == PH_OK && (entry = ph_backup_manifest_entry(manifest, i)) != NULL; i++) {

@@ -106,7 +106,9 @@ int ph_admin_back_up(const struct ph_admin *admin, const struct ph_admin_backup 
     json_t *about = json_pack("{s:s}", "engine", admin->engine);
     json_t *stored_site =
         ph_site_encrypt(backup->site == NULL ? NULL : ph_db_cipher(admin->db), backup->site);
+    json_auto_t *state = ph_backup_state_begin(admin);
     struct ph_backup_options options = {
+        .past = ph_backup_state_past(state, path),
         .data_directory = admin->data_dir,
         .directory = path,
         .is_incremental = backup->is_incremental,
@@ -170,6 +172,7 @@ static int begin_snapshot(struct ph_operation *op, const json_t *site)
         json_object_set_new(snapshot, "key_row", json_string(stored.text));
         json_object_set_new(snapshot, "site", ph_site_encrypt(ph_db_cipher(admin->db), site));
     }
+    json_object_set_new(snapshot, "state", ph_backup_state_begin(admin));
     json_object_set_new(op->result, "snapshot", snapshot);
     ph_history_flush(admin->mailboxes);
     bool *is_held = op->request->holds_segments;
@@ -230,6 +233,8 @@ int ph_op_backup_record(struct ph_operation *op)
                                           .disk_bytes = (uint64_t)ph_json_number(arguments, "disk_bytes")};
         snprintf(counts.not_pruned, sizeof counts.not_pruned, "%s",
                  ph_json_text_or_empty(arguments, "not_pruned"));
+        (void)snprintf(counts.newer, sizeof counts.newer, "%s", ph_json_text_or_empty(arguments, "newer"));
+        (void)snprintf(counts.gone, sizeof counts.gone, "%s", ph_json_text_or_empty(arguments, "gone"));
         struct ph_error reason = {0};
         snprintf(counts.generation, sizeof counts.generation, "%s", generation == NULL ? "" : generation);
         const json_t *damaged = json_object_get(arguments, "damaged");

@@ -211,6 +211,20 @@ static int update_copy(struct run *run, struct ph_error *err)
     return PH_OK;
 }
 
+/* A server of the first release has no such operation. */
+static struct ph_backup_past ask_past(struct run *run)
+{
+    json_auto_t *state = NULL;
+    struct ph_error cause = {0};
+    const int result =
+        ph_channel_ask(run->pass.source, "backup state", json_object(), NULL, NULL, &state, &cause);
+    struct ph_backup_past past = ph_backup_state_past(state, run->backup.directory);
+    if (result != PH_OK && result != PH_EINVALID) {
+        (void)snprintf(past.doubt, sizeof past.doubt, "%.150s", cause.text);
+    }
+    return past;
+}
+
 static int make_generation(struct run *run, struct ph_error *err)
 {
     const struct ph_admin *copy = ph_channel_admin(run->copy.store.channel);
@@ -219,6 +233,7 @@ static int make_generation(struct run *run, struct ph_error *err)
     options.working_copy = run->copy.path;
     options.stored_site = stored_site;
     options.missing = run->pass.problems;
+    options.past = ask_past(run);
     /* The copy's own compactor runs only while the copy is open. */
     int result = ph_segment_store_compact_now(copy->blobs, run->config->root->store.compact_percent, err);
     result = result == PH_OK ? ph_segment_store_seal(copy->blobs, err) : result;

@@ -82,6 +82,14 @@ void ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
     }
     json_decref(figures);
     ph_cli_backup_print_omitted(json_object_get(result, "omitted"), "");
+    if (ph_json_text(result, "gone") != NULL) {
+        ph_terminal_printf(stderr, "posthouse: warning: " PH_BACKUP_GONE ": check that its disk is mounted\n",
+                           ph_json_text(result, "gone"));
+    }
+    if (ph_json_text(result, "newer") != NULL && json_object_get(result, "not_pruned") == NULL) {
+        ph_terminal_printf(stderr, "posthouse: warning: " PH_BACKUP_WENT_BACK "\n",
+                           ph_json_text(result, "newer"));
+    }
     if (json_object_get(result, "not_pruned") != NULL) {
         ph_terminal_printf(stderr, "posthouse: warning: old generations were not removed: %s\n",
                            ph_json_text_or_empty(result, "not_pruned"));

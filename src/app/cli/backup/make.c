@@ -163,6 +163,7 @@ static int write_generation(struct run *run, const json_t *snapshot)
     options->site = run->site;
     options->stored_site = stored;
     options->about = about;
+    options->past = ph_backup_state_past(json_object_get(snapshot, "state"), options->directory);
     return ph_backup_make(options, &run->counts, &run->err);
 }
 

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A backup compares its directory with what the store knows of earlier backups."""
+
+import contextlib
+import pathlib
+import shutil
+
+from conftest import USER, Store
+from support.backups import generations
+from support.problems import problems
+from support.small_disk import SmallDisk
+
+MESSAGE = b"Subject: one\r\n\r\ntext\r\n"
+
+
+def test_a_store_that_went_back_prunes_nothing(offline: Store, tmp_path: pathlib.Path) -> None:
+    backups = tmp_path / "backups"
+    offline.add_alice()
+    shutil.copytree(offline.data_dir, tmp_path / "snapshot")
+    offline.deliver(MESSAGE, USER)
+    newer = offline.json("backup", backups, "--keep", 1)["generation"]
+    shutil.rmtree(offline.data_dir)
+    shutil.copytree(tmp_path / "snapshot", offline.data_dir)
+    assert offline.json("backup", backups, "--keep", 1)["newer"] == newer
+    offline.start()
+    assert b"schema restored" in offline.cli("backup", backups, "--keep", 1).stderr
+    assert offline.code("backup", backups, "--prune", "--keep", 1) == 73
+    assert len(generations(backups)) == 3
+    for _ in range(2):
+        assert offline.json("backup", tmp_path / "partial", "--keep", 1, "--user", USER)["removed"] == 0
+    [problem] = problems(offline, "store-went-back")
+    assert newer in problem["text"]
+    offline.stop()
+    offline.cli(*problem["command"].split()[1:])
+    offline.start()
+    assert not problems(offline, "store-went-back")
+    assert offline.json("backup", backups, "--keep", 1)["removed"] == 3
+
+
+def test_a_restore_is_no_alarm(offline: Store, tmp_path: pathlib.Path) -> None:
+    offline.add_alice()
+    made = [offline.json("backup", tmp_path, "--keep", 2)["generation"] for _ in range(3)]
+    offline.cli("restore", tmp_path, "--force", "--generation", made[1])
+    for _ in range(2):
+        assert not {"newer", "gone", "not_pruned"} & set(offline.json("backup", tmp_path, "--keep", 1))
+
+
+def test_a_destination_that_is_not_mounted(offline: Store) -> None:
+    mount = offline.directory / "mount"
+    mount.mkdir()
+    words = ("backup", mount / "mail", "--keep", 2)
+    offline.add_alice().start()
+    with contextlib.closing(SmallDisk(mount, 16 << 20)) as disk:
+        offline.prefix = disk.prefix
+        recorded = offline.json(*words)["generation"]
+        offline.prefix = []
+        assert f"{recorded}, is no longer".encode() in offline.cli(*words).stderr
+        offline.cli(*words)
+        assert recorded in problems(offline, "backup-gone")[0]["text"]
+        offline.prefix = disk.prefix
+        assert "gone" not in offline.json(*words)
+        offline.prefix = []
+        assert not problems(offline, "backup-gone")
