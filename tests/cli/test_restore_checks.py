@@ -10,7 +10,6 @@ import subprocess
 import pytest
 
 from conftest import USER, Store
-from support import preload
 from support.backups import random_message, tree
 from support.posthouse import ROOT
 from support.small_disk import SmallDisk
@@ -57,8 +56,7 @@ def test_a_restore_checks_tmpdir_first(offline: Store, backup: pathlib.Path, tmp
 
 def test_a_failed_copy_puts_the_store_back(offline: Store, backup: pathlib.Path) -> None:
     before = tree(offline.data_dir)
-    offline.prefix = preload.prefix(preload.BAD_BLOCK, offline.directory, BAD_BLOCK_FILE=".seg", BAD_BLOCK_OFFSET=2 << 20,
-                                    BAD_BLOCK_WRITES=1)
+    offline.prefix = ["env", "--ignore-signal=XFSZ", "prlimit", f"--fsize={2 << 20}"]
     failure = offline.cli("restore", backup, "--force", check=False)
     assert failure.returncode != 0 and b"the previous store is back in place" in failure.stderr
     assert tree(offline.data_dir) == before

@@ -5,7 +5,6 @@ import pathlib
 import subprocess
 
 CLOCK_OFFSET = pathlib.Path(__file__).resolve().parent / "clock_offset.c"
-BAD_BLOCK = CLOCK_OFFSET.with_name("bad_block.c")
 
 
 def build(source, library):

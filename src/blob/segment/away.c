@@ -20,15 +20,16 @@
 
 /* ---- One segment ---- */
 
-/* Its first octets say that it is segment NUMBER. */
-static int check_header(struct ph_segment_store *store, struct ph_segment_file *file, const char **out_lack,
-                        struct ph_error *err)
+/* Checks that the header names this segment. An unreadable one does not make the other blocks unavailable, because each record
+ * has its own checksums. It is not enough to take a missing segment back. */
+static int check_header(struct ph_segment_store *store, const struct ph_segment_row *row,
+                        struct ph_segment_file *file, const char **out_lack, struct ph_error *err)
 {
     uint8_t header[PH_SEGMENT_HEADER_BYTES];
     size_t len = 0;
     int result = ph_segment_read_some(file, 0, header, sizeof header, &len, err);
     if (result != PH_OK) {
-        return result;
+        return row->state == PH_SEGMENT_AWAY ? result : PH_OK;
     }
     result = ph_segment_header_check(ph_bytes_of(header, len), file->number);
     if (result == PH_ECORRUPT) {
@@ -54,7 +55,7 @@ static int look_for_zeros(struct ph_segment_file *file, uint64_t offset, bool *o
     uint8_t octets[PH_RECORD_ALIGN];
     int result = ph_segment_read(file, offset, octets, sizeof octets, err);
     *out_are_zeros = result == PH_OK && ph_record_is_unwritten(ph_bytes_of(octets, sizeof octets));
-    return result;
+    return result == PH_EUNAVAILABLE ? PH_OK : result; /* an unreadable block shows no truncation */
 }
 
 /* A copy from before may be long enough by the zeros that were ahead of its end (segment_appender.c). Mail may end in zeros too, so a row
@@ -96,7 +97,7 @@ int ph_segment_look(struct ph_segment_store *store, const struct ph_segment_row 
         result = ph_segment_size(*out_file, out_size, err);
     }
     if (result == PH_OK) {
-        result = check_header(store, *out_file, out_lack, err);
+        result = check_header(store, row, *out_file, out_lack, err);
     }
     bool is_short = *out_size < least_size(row);
     if (result == PH_OK && *out_lack == NULL && !is_short) {

@@ -26,6 +26,7 @@
  *
  * On a full disk the copies are written with a loan from the reserve (db/reserve.h), which the removed file repays.
  */
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -34,6 +35,7 @@
 #include "base/mem.h"
 #include "base/pace.h"
 #include "base/problems.h"
+#include "blob/segment/bad_blocks.h"
 #include "blob/segment/damage.h"
 #include "blob/segment/store-private.h"
 #include "db/evidence.h"
@@ -212,7 +214,10 @@ static int move_record(struct drain *d, const struct ph_record *record, uint64_t
     *out_is_live = true;
     struct ph_error reason = {0};
     result = ph_segment_verify(d->store, d->file, &record->id, &place, &reason);
-    if (result == PH_ECORRUPT) {
+    if (result == PH_EUNAVAILABLE) { /* a read error counts as damage only if it repeats */
+        result = ph_segment_verify(d->store, d->file, &record->id, &place, &reason);
+    }
+    if (result == PH_ECORRUPT || result == PH_EUNAVAILABLE) {
         log_damaged(d, &reason);
         ph_segment_damage_note_at(d->store, &record->id, d->number);
         d->damaged_bytes += place.length;
@@ -247,9 +252,13 @@ static int find_record(struct drain *d, uint64_t *at, bool *out_found, struct ph
     while (!is_stopping(d)) {
         if (*at < d->window_start || *at + PH_RECORD_HEADER_BYTES > d->window_start + d->window_len) {
             d->window_start = *at;
-            int result = ph_segment_read_some(d->file, *at, d->window, WINDOW_BYTES, &d->window_len, err);
-            if (result != PH_OK || d->window_len < PH_RECORD_HEADER_BYTES) {
-                return result;
+            const ssize_t got = ph_read_past_bad_blocks(d->file->fd, d->window, WINDOW_BYTES, (off_t)*at);
+            if (got < 0) {
+                return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot read segment %u", d->number);
+            }
+            d->window_len = (size_t)got;
+            if (d->window_len < PH_RECORD_HEADER_BYTES) {
+                return PH_OK;
             }
             pause_for(d, d->window_len);
         }

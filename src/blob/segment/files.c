@@ -14,6 +14,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "blob/format/record.h"
+#include "blob/segment/bad_blocks.h"
 #include "blob/segment/borrowed.h"
 #include "db/sqlite/open_files.h"
 
@@ -371,6 +372,33 @@ int ph_segment_read_some(struct ph_segment_file *file, uint64_t offset, void *ou
     }
     *out_len = len - left;
     return PH_OK;
+}
+
+ssize_t ph_read_past_bad_blocks(int fd, void *out, size_t len, off_t offset)
+{
+    enum { BLOCK_BYTES = 4096 };
+    bool is_by_block = false;
+    size_t done = 0;
+    while (done < len) {
+        const off_t at = offset + (off_t)done;
+        const size_t in_block = BLOCK_BYTES - (size_t)(at % BLOCK_BYTES);
+        const size_t want = is_by_block && in_block < len - done ? in_block : len - done;
+        const ssize_t got = pread(fd, (uint8_t *)out + done, want, at);
+        if (got == 0) {
+            break;
+        }
+        if (got > 0) {
+            done += (size_t)got;
+        } else if (errno == EIO && is_by_block) {
+            memset((uint8_t *)out + done, 0, want);
+            done += want;
+        } else if (errno == EIO) {
+            is_by_block = true;
+        } else if (errno != EINTR) {
+            return -1;
+        }
+    }
+    return (ssize_t)done;
 }
 
 int ph_segment_read(struct ph_segment_file *file, uint64_t offset, void *out, size_t len,

@@ -61,9 +61,10 @@ int ph_backup_digest(const char *path, uint64_t bytes_per_second, struct ph_back
 /* The same, and a copy TARGET of it, on disk; TARGET must not exist. What SOURCE grows meanwhile is left out. */
 int ph_backup_copy(const char *source, const char *target, uint64_t bytes_per_second,
                    struct ph_backup_file *out_file, struct ph_error *err) PH_MUST_USE;
-/* The same for FD, which was opened from SOURCE and is at its start. */
+/* The same for FD, which was opened from SOURCE. With SKIPS_BAD_BLOCKS, unreadable blocks become zeros. */
 int ph_backup_copy_from(int fd, const char *source, const char *target, uint64_t bytes_per_second,
-                        struct ph_backup_file *out_file, struct ph_error *err) PH_MUST_USE;
+                        bool skips_bad_blocks, struct ph_backup_file *out_file,
+                        struct ph_error *err) PH_MUST_USE;
 /* Makes TARGET a durable reflink of FD. Returns false, and leaves no file, if the file system cannot do that. */
 bool ph_backup_clone(int fd, const char *target);
 void ph_backup_digest_bytes(struct ph_bytes bytes, struct ph_backup_file *out_file);
@@ -137,9 +138,10 @@ void ph_backup_records_fini(struct ph_backup_records *records);
 
 /* ---- space.c ---- */
 
-/* Clones or copies the store's file SOURCE to TARGET. A copy needs space for REMAINING_BYTES, which include this file. */
+/* Clones or copies the store's file SOURCE to TARGET. A copy needs space for REMAINING_BYTES, which include this file.
+ * The unreadable blocks of a segment become zeros, so the caller must verify its records. */
 int ph_backup_take_file(const struct ph_backup_options *options, struct ph_backup_owner owner,
-                        const char *source, const char *target, uint64_t remaining_bytes,
+                        const char *source, const char *target, uint64_t remaining_bytes, bool is_segment,
                         struct ph_backup_file *out_file, struct ph_error *err) PH_MUST_USE;
 /* Replaces hard links to the store's segments with copies. Returns the bytes of those that remain. */
 uint64_t ph_backup_unshare(const struct ph_backup_options *options);

@@ -36,7 +36,7 @@ static int copy_day(const struct addition *a, const char *source, struct ph_back
     struct ph_backup_path target;
     PH_TRY(ph_backup_join(&part, a->err, a->options->directory, "files", "new"));
     PH_TRY(ph_backup_remove_tree(part.text, a->err));
-    PH_TRY(ph_backup_take_file(a->options, a->options->owner, source, part.text, 0, out_file, a->err));
+    PH_TRY(ph_backup_take_file(a->options, a->options->owner, source, part.text, 0, false, out_file, a->err));
     PH_TRY(ph_backup_join(&target, a->err, a->options->directory, "files", out_file->digest));
     if (rename(part.text, target.text) != 0) {
         return ph_fail_errno(a->err, ph_error_class_of_errno(errno), errno, "%.180s", target.text);

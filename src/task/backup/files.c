@@ -14,6 +14,7 @@
 #include "base/pace.h"
 #include "base/path_error.h"
 #include "base/write_all.h"
+#include "blob/segment/bad_blocks.h"
 #include "task/backup/backup-private.h"
 
 enum { PIECE_BYTES = 1 << 20 };
@@ -47,6 +48,7 @@ struct pump {
     const char *target; /* NULL: nothing is written */
     int from;
     int to;
+    bool skips_bad_blocks;
     uint64_t bytes_per_second;
     EVP_MD_CTX *digest;
     uint8_t *piece;
@@ -65,7 +67,8 @@ static int pump_all(const struct pump *pump, uint64_t *out_octets, struct ph_err
     *out_octets = left;
     while (left > 0) {
         size_t want = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
-        ssize_t got = read(pump->from, pump->piece, want);
+        ssize_t got = (pump->skips_bad_blocks ? ph_read_past_bad_blocks : pread)(
+            pump->from, pump->piece, want, info.st_size - (off_t)left);
         if (got < 0 && errno == EINTR) {
             continue;
         }
@@ -162,9 +165,13 @@ static int create(const char *path)
 }
 
 int ph_backup_copy_from(int fd, const char *source, const char *target, uint64_t bytes_per_second,
-                        struct ph_backup_file *out_file, struct ph_error *err)
+                        bool skips_bad_blocks, struct ph_backup_file *out_file, struct ph_error *err)
 {
-    struct pump pump = {.source = source, .target = target, .from = fd, .bytes_per_second = bytes_per_second};
+    struct pump pump = {.source = source,
+                        .target = target,
+                        .from = fd,
+                        .skips_bad_blocks = skips_bad_blocks,
+                        .bytes_per_second = bytes_per_second};
     pump.to = create(target);
     if (pump.to < 0) {
         return fail_path(err, errno, target);
@@ -181,7 +188,7 @@ int ph_backup_copy(const char *source, const char *target, uint64_t bytes_per_se
     if (fd < 0) {
         return fail_path(err, errno, source);
     }
-    const int result = ph_backup_copy_from(fd, source, target, bytes_per_second, out_file, err);
+    const int result = ph_backup_copy_from(fd, source, target, bytes_per_second, false, out_file, err);
     close(fd);
     return result;
 }

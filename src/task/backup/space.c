@@ -100,7 +100,7 @@ int ph_backup_check_space(const struct ph_backup_options *options, uint64_t byte
 }
 
 int ph_backup_take_file(const struct ph_backup_options *options, struct ph_backup_owner owner,
-                        const char *source, const char *target, uint64_t remaining_bytes,
+                        const char *source, const char *target, uint64_t remaining_bytes, bool is_segment,
                         struct ph_backup_file *out_file, struct ph_error *err)
 {
     struct stat info = {0};
@@ -112,14 +112,15 @@ int ph_backup_take_file(const struct ph_backup_options *options, struct ph_backu
     int result = fd >= 0 && fstat(fd, &info) == 0 ? PH_OK
                                                   : ph_fail_errno(err, ph_error_class_of_errno(errno), errno,
                                                                   "%.180s", ph_backup_path_end(source));
-    if (result == PH_OK && ph_backup_clone(fd, target)) {
-        result = ph_backup_digest(target, options->bytes_per_second, out_file, err);
-    } else if (result == PH_OK) {
+    /* A clone shares the bad blocks of its source, so one that cannot be read is replaced with a copy. */
+    if (result == PH_OK && !(ph_backup_clone(fd, target) &&
+                             ph_backup_digest(target, options->bytes_per_second, out_file, NULL) == PH_OK)) {
+        (void)unlink(target);
         const uint64_t size = (uint64_t)info.st_size;
         result = ph_backup_check_space(options, size > remaining_bytes ? size : remaining_bytes, err);
-        result = result == PH_OK
-                     ? ph_backup_copy_from(fd, source, target, options->bytes_per_second, out_file, err)
-                     : result;
+        result = result == PH_OK ? ph_backup_copy_from(fd, source, target, options->bytes_per_second,
+                                                       is_segment, out_file, err)
+                                 : result;
     }
     if (fd >= 0) {
         close(fd);
@@ -144,7 +145,7 @@ struct growth {
     uint64_t open_bytes; /* of the last two segments, which may be open */
 };
 
-static int is_segment(const struct dirent *entry)
+static int has_segment_name(const struct dirent *entry)
 {
     return strstr(entry->d_name, ".seg") != NULL;
 }
@@ -161,7 +162,7 @@ static struct growth measure_growth(const char *target, const json_t *sizes)
     struct ph_backup_path path;
     struct dirent **entries = NULL;
     const int count = ph_backup_join(&path, NULL, target, "segments") == PH_OK
-                          ? scandir(path.text, &entries, is_segment, alphasort)
+                          ? scandir(path.text, &entries, has_segment_name, alphasort)
                           : 0;
     for (int i = 0; i < count; i++) {
         if (ph_backup_join(&path, NULL, "segments", entries[i]->d_name) == PH_OK) {
@@ -262,11 +263,11 @@ static bool unshare_file(const struct ph_backup_options *options, const char *pa
     bool is_done = ph_backup_join(&part, NULL, options->directory, "segments", "new") == PH_OK;
     if (is_done) {
         (void)unlink(part.text);
-        is_done =
-            (ph_backup_clone(fd, part.text) ||
-             ((uint64_t)info->st_size < usable_bytes(options->directory, FOR_UNSHARING) &&
-              ph_backup_copy_from(fd, path, part.text, options->bytes_per_second, &file, NULL) == PH_OK)) &&
-            rename(part.text, path) == 0;
+        is_done = (ph_backup_clone(fd, part.text) ||
+                   ((uint64_t)info->st_size < usable_bytes(options->directory, FOR_UNSHARING) &&
+                    ph_backup_copy_from(fd, path, part.text, options->bytes_per_second, false, &file, NULL) ==
+                        PH_OK)) &&
+                  rename(part.text, path) == 0;
         (void)unlink(part.text);
     }
     close(fd);

@@ -15,6 +15,7 @@
 
 #include "base/local.h"
 #include "blob/format/record.h"
+#include "blob/segment/bad_blocks.h"
 #include "blob/segment/rows.h"
 #include "task/backup/backup-private.h"
 
@@ -141,7 +142,7 @@ static int choose_segment(const struct ph_snapshot_row *row, void *ctx)
         note_missing(c, segment.number);
         return result;
     }
-    const ssize_t len = fstat(fd, &info) == 0 ? pread(fd, header, sizeof header, 0) : -1;
+    const ssize_t len = fstat(fd, &info) == 0 ? ph_read_past_bad_blocks(fd, header, sizeof header, 0) : -1;
     result = len < 0 ? fail_path(c, source.text) : PH_OK;
     close(fd);
     segment.is_missing = state == PH_SEGMENT_AWAY || len < 0 ||
@@ -174,8 +175,8 @@ static int copy_segment(struct copying *c, struct ph_backup_segment *segment)
     if (options->working_copy != NULL && segment->shared[0] != '\0' && link(source.text, target.text) == 0) {
         return ph_backup_digest(target.text, 0, &segment->file, c->err);
     }
-    return ph_backup_take_file(options, c->owner, source.text, target.text, c->bytes_to_copy, &segment->file,
-                               c->err);
+    return ph_backup_take_file(options, c->owner, source.text, target.text, c->bytes_to_copy, true,
+                               &segment->file, c->err);
 }
 
 static int copy_segments(struct copying *c)
