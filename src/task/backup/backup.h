@@ -58,6 +58,8 @@ struct ph_backup_options {
     const char *data_directory;   /* of the live store, which must be open in some process */
     struct ph_backup_owner owner; /* whose rights are used to read that */
     const char *working_copy;     /* the directory of an open store to save instead; may be NULL */
+    const char
+        *recovered; /* an open store whose files replace those of a read-only data directory; may be NULL */
     const char *directory;
     bool is_incremental;       /* DIRECTORY has generations already; else it must have none */
     uint64_t bytes_per_second; /* 0: as fast as it goes */

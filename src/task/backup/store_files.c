@@ -43,23 +43,38 @@ static json_t *add_file(const struct copying *c, const char *path, const char *a
     return ph_backup_manifest_add(c->manifest, path, as, file);
 }
 
+/* Finds the store's file NAME, and whose rights are needed to read it. */
+static int locate(const struct copying *c, const char *name, struct ph_backup_path *out_path,
+                  struct ph_backup_owner *out_owner)
+{
+    const char *recovered = c->options->recovered;
+    if (recovered != NULL && ph_backup_join(out_path, NULL, recovered, name) == PH_OK &&
+        access(out_path->text, F_OK) == 0) {
+        *out_owner = (struct ph_backup_owner){0};
+        return PH_OK;
+    }
+    *out_owner = c->owner;
+    return ph_backup_join(out_path, c->err, c->store, name);
+}
+
 /* ---- The database ---- */
 
 static int save_database(const struct copying *c, const char *target)
 {
     struct ph_backup_path source;
+    struct ph_backup_owner owner;
     struct ph_sqlite_snapshot *live = NULL;
-    int result = ph_backup_join(&source, c->err, c->store, PH_BACKUP_DATABASE);
-    ph_backup_owner_enter(c->owner);
+    int result = locate(c, PH_BACKUP_DATABASE, &source, &owner);
+    ph_backup_owner_enter(owner);
     result = result == PH_OK ? ph_sqlite_snapshot_open(source.text, &live, c->err) : result;
-    ph_backup_owner_leave(c->owner);
+    ph_backup_owner_leave(owner);
     result =
         result == PH_OK ? ph_backup_check_space(c->options, ph_sqlite_snapshot_bytes(live), c->err) : result;
     result = result == PH_OK ? ph_sqlite_snapshot_save(live, target, c->options->bytes_per_second, c->err)
                              : result;
-    ph_backup_owner_enter(c->owner);
+    ph_backup_owner_enter(owner);
     ph_sqlite_snapshot_close(&live);
-    ph_backup_owner_leave(c->owner);
+    ph_backup_owner_leave(owner);
     return result;
 }
 
@@ -133,10 +148,11 @@ static int choose_segment(const struct ph_snapshot_row *row, void *ctx)
     }
     struct ph_backup_segment segment = {.number = (uint32_t)row->numbers[0]};
     struct ph_backup_path source;
+    struct ph_backup_owner owner;
     uint8_t header[PH_SEGMENT_HEADER_BYTES];
     struct stat info = {0};
-    int result = ph_backup_join(&source, c->err, c->store, name_of(segment.number).text);
-    const int fd = result == PH_OK ? ph_backup_owner_open(c->owner, source.text) : -1;
+    int result = locate(c, name_of(segment.number).text, &source, &owner);
+    const int fd = result == PH_OK ? ph_backup_owner_open(owner, source.text) : -1;
     if (fd < 0) {
         result = result != PH_OK || errno == ENOENT ? result : fail_path(c, source.text);
         note_missing(c, segment.number);
@@ -164,18 +180,19 @@ static int copy_segment(struct copying *c, struct ph_backup_segment *segment)
 {
     const struct ph_backup_options *options = c->options;
     struct ph_backup_path source;
+    struct ph_backup_owner owner;
     struct ph_backup_path target;
     (void)snprintf(segment->path, sizeof segment->path, PH_BACKUP_UNFINISHED "/%08u.seg", segment->number);
     segment->is_new = true;
     segment->is_damaged = false;
     segment->needs_check = !segment->is_missing;
-    PH_TRY(ph_backup_join(&source, c->err, c->store, name_of(segment->number).text));
+    PH_TRY(locate(c, name_of(segment->number).text, &source, &owner));
     PH_TRY(ph_backup_join(&target, c->err, options->directory, segment->path));
     /* The working copy is a part of the backup, and no server writes to it. */
     if (options->working_copy != NULL && segment->shared[0] != '\0' && link(source.text, target.text) == 0) {
         return ph_backup_digest(target.text, 0, &segment->file, c->err);
     }
-    return ph_backup_take_file(options, c->owner, source.text, target.text, c->bytes_to_copy, true,
+    return ph_backup_take_file(options, owner, source.text, target.text, c->bytes_to_copy, true,
                                &segment->file, c->err);
 }
 

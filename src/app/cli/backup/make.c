@@ -10,11 +10,13 @@
 #include <grp.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "admin/health/backup_state.h"
 #include "app/cli/backup/backup.h"
+#include "app/cli/transfer/old_store.h"
 #include "app/command/terminal.h"
 #include "app/storage/ask.h"
 #include "app/storage/channel.h"
@@ -94,6 +96,8 @@ struct run {
     const struct ph_cli_call *call;
     const struct ph_config *config;
     struct ph_channel *channel;
+    bool is_rescue; /* the data directory is read-only, and CHANNEL belongs to OLD */
+    struct ph_old_store old;
     json_t *site;
     json_t *arguments;
     json_t *answer;
@@ -148,7 +152,7 @@ static int write_generation(struct run *run, const json_t *snapshot)
         return ph_fail(&run->err, PH_EBUG, "the server's description of the store is invalid");
     }
     PH_TRY(ph_key_row_parse(&key_row, &options->key_row, &run->err));
-    PH_TRY(ph_cli_backup_prepare(run->config, options, &run->err));
+    PH_TRY(run->is_rescue ? PH_OK : ph_cli_backup_prepare(run->config, options, &run->err));
     json_object_set(run->site, "omitted", omitted); /* with the server's own --set options */
     json_auto_t *stored = store_site(run, snapshot);
     json_auto_t *about = json_pack("{s:s}", "engine", ph_layers_engine(run->config));
@@ -164,6 +168,10 @@ static int write_generation(struct run *run, const json_t *snapshot)
     options->stored_site = stored;
     options->about = about;
     options->past = ph_backup_state_past(json_object_get(snapshot, "state"), options->directory);
+    if (run->is_rescue) {
+        options->recovered = run->old.temporary;
+        options->past.serial = options->past.last_serial; /* the store itself has no newer one */
+    }
     return ph_backup_make(options, &run->counts, &run->err);
 }
 
@@ -172,13 +180,47 @@ static int back_up(struct run *run, const json_t *snapshot)
     int result = write_generation(run, snapshot);
     const bool is_made = result == PH_OK;
     result = is_made ? ph_backup_evaluate(&run->counts, &run->err) : result;
-    ph_cli_backup_record(run->channel, run->options.directory, &run->counts,
-                         result == PH_OK ? NULL : run->err.text);
+    if (run->is_rescue) {
+        fputs(
+            "posthouse: warning: the store is on a read-only file system, so this backup is not recorded in it\n",
+            stderr);
+    } else {
+        ph_cli_backup_record(run->channel, run->options.directory, &run->counts,
+                             result == PH_OK ? NULL : run->err.text);
+    }
     if (is_made && run->counts.missing == 0) {
         json_auto_t *figures = ph_backup_state_result(&run->counts, run->site);
         ph_cli_backup_print_made(run->call, run->options.directory, figures);
     }
     return result;
+}
+
+/* Opening a store writes to it, so a stopped one on a read-only file system is recovered in TMPDIR instead. */
+static int open_store(struct run *run)
+{
+    const char *data_dir = run->config->root->data_dir;
+    struct statvfs info;
+    const int result = ph_channel_open(run->config, &run->channel, &run->err);
+    if (result == PH_OK || statvfs(data_dir, &info) != 0 || (info.f_flag & ST_RDONLY) == 0) {
+        return result;
+    }
+    PH_TRY(ph_layers_require_store(run->config, &run->err));
+    /* Root may become the store's owner here, who must then own the temporary files. */
+    PH_TRY(ph_cli_backup_prepare(run->config, &run->options, &run->err));
+    run->is_rescue = true;
+    PH_TRY(ph_old_store_open(&run->old, run->config, data_dir, &run->err));
+    run->channel = run->old.side.channel;
+    return PH_OK;
+}
+
+static void close_store(struct run *run)
+{
+    struct ph_error cause = {0};
+    if (!run->is_rescue) {
+        ph_channel_close(&run->channel);
+    } else if (ph_old_store_close(&run->old, &cause) != PH_OK) {
+        ph_terminal_printf(stderr, "posthouse: warning: %s\n", cause.text);
+    }
 }
 
 int ph_cli_backup_make(const struct ph_cli_call *call, const struct ph_config *config)
@@ -187,7 +229,7 @@ int ph_cli_backup_make(const struct ph_cli_call *call, const struct ph_config *c
         .call = call, .config = config, .site = ph_site_files_collect(config), .arguments = json_object()};
     int result = ph_cli_put_arguments(call, config, run.arguments, &run.err);
     run.options.directory = ph_json_text(run.arguments, "directory");
-    result = result == PH_OK ? ph_channel_open(config, &run.channel, &run.err) : result;
+    result = result == PH_OK ? open_store(&run) : result;
     result = result == PH_OK ? ask_for_snapshot(&run) : result;
     const json_t *snapshot = json_object_get(run.answer, "snapshot");
     if (result == PH_OK && snapshot != NULL) {
@@ -198,7 +240,7 @@ int ph_cli_backup_make(const struct ph_cli_call *call, const struct ph_config *c
                                                                           : "written the backup itself");
         ph_cli_backup_print(call, run.answer);
     }
-    ph_channel_close(&run.channel);
+    close_store(&run);
     json_decref(run.answer);
     json_decref(run.arguments);
     json_decref(run.site);
