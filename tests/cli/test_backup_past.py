@@ -61,3 +61,11 @@ def test_a_destination_that_is_not_mounted(offline: Store) -> None:
         assert "gone" not in offline.json(*words)
         offline.prefix = []
         assert not problems(offline, "backup-gone")
+
+
+def test_a_doubt_about_the_store_prevents_pruning(offline: Store, tmp_path: pathlib.Path) -> None:
+    offline.start()  # without a domain, it may be the wrong store
+    made = [offline.json("backup", tmp_path, "--keep", 1) for _ in range(2)]
+    assert made[1]["removed"] == 0 and "domain" in made[1]["not_pruned"]
+    offline.add_alice()
+    assert offline.json("backup", tmp_path, "--keep", 1)["removed"] == 2
