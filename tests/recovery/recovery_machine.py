@@ -122,14 +122,14 @@ class FaultyMachine(Machine):
         }
         if is_counted:
             environment["STEPS_CONTROL"] = str(self.steps.path)
-        command = [*WITH_US, self.binary, "--config", self.config_path, *map(str, words)]
+        command = [*WITH_US, *self.prefix, self.binary, "--config", self.config_path, *map(str, words)]
         return subprocess.Popen(command, env=environment, start_new_session=True, **streams)
 
-    def command(self, *words, stdin=""):
+    def command(self, *words, stdin="", is_json=True):
         with tempfile.TemporaryFile("w+") as source, tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+") as errors:
             source.write(stdin)
             source.seek(0)
-            process = self.spawn(["--json", *words], stdin=source, stdout=output, stderr=errors)
+            process = self.spawn(["--json"] * is_json + list(words), stdin=source, stdout=output, stderr=errors)
             self.commands.append(process)
             self.steps.until(lambda: process.poll() is not None)
             self.commands.remove(process)

@@ -29,12 +29,12 @@ CHUNK = re.compile(r"CHUNK_ITEM (\d+)\).*?length (\d+).*?stripe 0 devid 1 offset
 class BadBlockDisk(SmallDisk):
     """Mounts an empty file system on `directory`, which must exist. The image is a sparse file next to it."""
 
-    def __init__(self, directory, size=256 << 20):
+    def __init__(self, directory, size=256 << 20, within=()):
         assert os.geteuid() == 0 and os.path.exists("/dev/loop-control"), "read errors need root and loop devices"
         assert os.path.exists("/sbin/mkfs.btrfs") and shutil.which("btrfs"), "read errors need btrfs-progs: tools/install-packages peers"
         self.directory = directory
         try:
-            super().__init__(directory, size, "btrfs")
+            super().__init__(directory, size, "btrfs", within)
         except BaseException:
             self.image.unlink(missing_ok=True)
             raise

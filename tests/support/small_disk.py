@@ -19,7 +19,8 @@ class SmallDisk:
     """Mounts a tmpfs, or ext4 or Btrfs on a loop device (needs root), on `directory`. Only commands run with `prefix` see the
     mount; the test reaches it as `path`. The mount disappears with the last process in the namespace."""
 
-    def __init__(self, directory, size, kind="tmpfs"):
+    def __init__(self, directory, size, kind="tmpfs", within=()):
+        """`within` is the prefix of another disk, whose mount the new namespace then has too."""
         is_root = os.geteuid() == 0
         if kind == "tmpfs":
             source = ["-t", "tmpfs", "-o", f"size={size}", "tmpfs"]
@@ -31,7 +32,7 @@ class SmallDisk:
             subprocess.run([f"/sbin/mkfs.{kind}", "-q", *format_options, self.image], check=True, capture_output=True)
             source = ["-o", mount_options, self.image]
         self.holder = subprocess.Popen(
-            [*WITH_US, "unshare", *([] if is_root else ["--map-root-user"]), "--mount", "--propagation", "private",
+            [*WITH_US, *within, "unshare", *([] if is_root else ["--map-root-user"]), "--mount", "--propagation", "private",
              "sh", "-c", 'mount "$@" "$0" && chmod 700 "$0" && echo mounted && exec cat', directory, *source],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert self.holder.stdout.readline() == b"mounted\n", f"cannot mount {kind} in a mount namespace"

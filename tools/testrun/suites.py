@@ -140,7 +140,7 @@ STEPS = [
     Step("faults:extended", "ci", 75),
     Step("drills:release", "ci", 70, "peers"),
     Step("checks:sources", "ci", 70, "lint peers", always=True),
-    Step("recovery:release", "ci", 60),
+    Step("recovery:release", "ci", 75, "peers"),
     Step("wire:extended", "ci", 45),
     Step("compatibility:peers", "ci", 40, "peers"),
     Step("tools:sources", "ci", 30, "lint", always=True),

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""No fault of a site's files goes unnoticed, or bounces mail. surroundings_loop.py explains the seeds, and replays them."""
+
+import pytest
+from surroundings_loop import FAULTS, MOMENTS, Loop, Seed
+
+from support.checkers import verdict
+
+pytestmark = [pytest.mark.peer, pytest.mark.unencrypted]
+
+# Each moment and each fault. Bad blocks in the database are left to the full run, because its layout varies.
+SAMPLE = [10000, 100, 12400, 40500, 110400, 150600, 200000, 200600, 230100, 250500]
+SAMPLE += [300503, 350500, 402600, 452700, 540400, 650500, 700400, 800500, 910000, 1000500, 1100500, 1200103]
+
+
+@pytest.fixture(scope="module")
+def loop():
+    with Loop() as opened:
+        yield opened
+
+
+def test_every_file_is_a_target(loop):
+    assert not loop.uncovered(), "append these to TARGETS"
+
+
+@pytest.mark.parametrize("seed", map(Seed.of, SAMPLE), ids=str)
+def test_sample(loop, seed):
+    assert loop.run(seed).name, "the seed no longer causes a fault"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("moment", MOMENTS)
+def test_every_target(loop, moment, fault):
+    failures = []
+    for seed in loop.every_seed(moment, fault):
+        try:
+            loop.run(seed)
+        except Exception as error:
+            failures.append((seed, error))
+    with verdict():
+        assert not failures, "\n".join([*failures[0][1].__notes__, *(f"{seed}: {error}" for seed, error in failures)])
