@@ -142,6 +142,8 @@ class Observer:
             self.require(self.note(result.errors + result.output) or self.reports, "unexplained", f"`{words[0]}` ended with {result}")
         elif "warning" in result.errors.lower():
             self.note(result.errors)
+        elif words[0] == "backup" and "gone" in result.json:  # with --json, this replaces the warning
+            self.note(f"the generation {result.json['gone']} is gone")
         return result
 
     def start(self, *words, is_counted=False):
@@ -338,7 +340,8 @@ class Run(Observer):
             self.check_remedy()
 
     def check_next_backup(self):
-        if self.seed.target == "backups" and self.seed.fault in ("missing", "empty", "older") and self.seed.moment != "restore":
+        has_made_last = self.seed.moment not in ("restore", "promotion")  # those replace the store that made the last generation
+        if self.seed.target == "backups" and self.seed.fault in ("missing", "empty", "older") and has_made_last:
             self.command("backup", self.site.backups, "--keep", 2)
             self.require(self.reports or self.is_reported_now(), "unreported", "the last generation is gone, and `backup` does not say so")
 
