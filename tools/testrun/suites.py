@@ -123,7 +123,7 @@ STEPS = [
     Step("simulated:release", "test", 30),  # the contract suites on the simulated Cassandra
     Step("build:asan", "ci", 560, always=True),
     Step("cassandra:release", "ci", 2200, "peers"),
-    Step("cli:extended", "ci", 900),
+    Step("cli:extended", "ci", 800),
     Step("contract:release", "ci", 880),  # the contract suites on a Cassandra node
     Step("cluster:release", "ci", 480, "peers"),
     Step("wire:asan", "ci", 370),
@@ -149,7 +149,7 @@ STEPS = [
     Step("build:tsan", "release", 350),
     Step("packaging:release", "release", 1200, "peers deb"),
     Step("benchmarks:release", "release", 300, "bench"),
-    Step("unit:tsan", "release", 250),
+    Step("unit:tsan", "release", 350),
     Step("recipes:release", "release", 120, "peers recipes"),
     Step("directory:release", "release", 100, "samba"),
     Step("build:fuzz", "all", 400, "fuzz"),
