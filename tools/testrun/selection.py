@@ -159,7 +159,10 @@ def plan(root: pathlib.Path, change: Change, is_check: bool = False) -> list[Sha
 def describe(change: Change, shares: list[Share], is_check: bool = False) -> list[str]:
     """Returns the lines that say what the change affects, and what a run of SHARES leaves out."""
     since = f"Changes since {change.base[:8]}" if change.base else "There is no earlier commit to compare with, so changes"
-    lines = [f"{since} affect: {' '.join(share.step.name for share in shares if share.affected) or 'no step'}", "Left out:"]
+    lines = [f"{since} affect: {' '.join(share.step.name for share in shares if share.affected) or 'no step'}"]
+    if not is_check and not any(share.left_out for share in shares):
+        return lines
+    lines.append("Left out:")
     for share in shares:
         if missed := share.affected - share.taken:
             lines.append(f"  {share.step.name}: warning: {len(missed)} of {len(share.affected)} affected parts exceed the CPU limit")
