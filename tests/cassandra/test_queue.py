@@ -78,7 +78,9 @@ class Site:
             outbound |= {"relay_host": self.sink.address, "relay_tls": "none", "relay_networks": ["127.0.0.0/8"],
                          "retry_seconds": 3600, "dane": False, "mta_sts": False}  # fmt: skip
         settings = {**self.settings, "hostname": f"{name}.{DOMAIN}", "outbound": outbound}
-        return self.stack.enter_context(contextlib.closing(Server(settings)))
+        server = self.stack.enter_context(contextlib.closing(Server(settings)))
+        server.cli("domain", "add", "relay.invalid", check=False)  # a store without a domain relays nothing; it may exist already
+        return server
 
     def defer(self, server, *subjects, size=0):
         """Queues messages whose first attempt fails. Returns their ids."""
