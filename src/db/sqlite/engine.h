@@ -27,7 +27,7 @@ enum ph_sqlite_kept { PH_SQLITE_BEGIN, PH_SQLITE_BEGIN_READS, PH_SQLITE_COMMIT, 
 
 struct ph_sqlite_connection {
     sqlite3 *handle;
-    bool keeps_wal; /* closing leaves a write-ahead log; set if one existed when it connected */
+    bool keeps_wal;   /* closing leaves a write-ahead log; set if one existed when it connected */
     struct ph_db *db; /* which records the damage that this connection meets; may be NULL */
     sqlite3_stmt *stmts[PH_STMT_COUNT + 1]; /* prepared when first used */
     sqlite3_stmt *kept[PH_SQLITE_KEPT_COUNT];
