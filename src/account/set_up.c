@@ -56,3 +56,8 @@ int ph_accounts_check_set_up(struct ph_accounts *accounts, struct ph_error *err)
     }
     return ph_evidence_check_kind(evidence, PH_PROBLEM_NO_DOMAIN, err);
 }
+
+int ph_accounts_doubt_refusal(struct ph_accounts *accounts, int result, struct ph_error *err)
+{
+    return ph_evidence_lookup(ph_db_evidence(accounts->db), result, err);
+}

@@ -16,4 +16,8 @@ void ph_accounts_require_set_up(struct ph_accounts *accounts);
 /* Returns PH_EUNAVAILABLE, and records a doubt about the store, while it has not been set up. */
 int ph_accounts_check_set_up(struct ph_accounts *accounts, struct ph_error *err) PH_MUST_USE;
 
+/* Returns RESULT, the outcome of resolving an address or checking a credential. A refusal becomes PH_EUNAVAILABLE while the store
+ * may lack something (ph_evidence_lookup). */
+int ph_accounts_doubt_refusal(struct ph_accounts *accounts, int result, struct ph_error *err) PH_MUST_USE;
+
 #endif

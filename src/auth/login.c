@@ -286,6 +286,13 @@ static int ask_throttle(struct ph_login *login)
     return result;
 }
 
+/* Counts a wrong credential. The error is temporary if the store may have lost the right one. */
+static void refuse_credential(struct ph_login *login)
+{
+    ph_throttle_failed(login->auth->throttle, &login->attempt);
+    (void)!ph_accounts_doubt_refusal(login->auth->options.accounts, PH_EDENIED, &login->error);
+}
+
 /* Replaces a local part by the user that it stands for, so that both names count against one throttle. */
 static int complete_name(struct ph_login *login)
 {
@@ -478,7 +485,7 @@ static void hash(struct ph_job *job)
                    !ph_accounts_options(auth->options.accounts)->is_shared_with_james) {
             ph_fail(&login->error, result, "the password contains characters that SASLprep prohibits");
         }
-        ph_throttle_failed(auth->throttle, &login->attempt);
+        refuse_credential(login);
     } else if (!is_bind && (result == PH_EUNAVAILABLE || result == PH_EBUSY)) {
         atomic_store(&auth->unavailable_us, ph_mono_us(auth->options.clock));
     }
@@ -556,7 +563,7 @@ static void verify_token(struct ph_job *job)
     }
     /* Clients routinely try an expired token, or none, before they get a new one. */
     if (result == PH_EDENIED && !login->token.has_expired && login->token.token.len > 0) {
-        ph_throttle_failed(auth->throttle, &login->attempt);
+        refuse_credential(login);
     }
     login->is_token_refused = result == PH_EDENIED && login->sasl.mechanism != NULL;
     if (login->is_token_refused) {
@@ -628,7 +635,7 @@ static void check_certificate(struct ph_login *login, struct ph_bytes claimed)
         return;
     }
     if (result == PH_EDENIED) {
-        ph_throttle_failed(auth->throttle, &login->attempt);
+        refuse_credential(login);
     }
     finish(login, PH_LOGIN_FAILED);
 }
@@ -731,7 +738,7 @@ void ph_login_sasl_step(struct ph_login *login, struct ph_bytes response, ph_log
     }
     int result = ph_sasl_step(&login->sasl, response, &login->error);
     if (is_proof && result == PH_EDENIED) {
-        ph_throttle_failed(login->auth->throttle, &login->attempt);
+        refuse_credential(login);
     }
     proceed(login, result);
 }

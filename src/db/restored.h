@@ -21,6 +21,9 @@
 /* The row of taskprogress with the last failed backup. A generation is taken before its own success removes that row. */
 #define PH_RESTORED_BACKUP_FAILURE "backup failed"
 
+/* The row of taskprogress with the number that the site last recorded outside the store. Skipping numbers removes it. */
+#define PH_RESTORED_SITE_MARK "site mark"
+
 /* A row of taskprogress that asks for a new epoch (store/account/secret.h), which needs the store's key. */
 #define PH_RESTORED_NEW_EPOCH "new epoch"
 

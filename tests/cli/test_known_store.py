@@ -105,8 +105,11 @@ def test_a_site_starts_only_on_its_own_store(site):
     site.data_dir.mkdir(mode=0o700)
     assert "lost its store" in refusal(site, "serve")
     assert not (site.data_dir / "posthouse.db").exists()
-    site.add_alice()
+    assert "lost its store" in refusal(site, "domain", "add", "example.org")
+    site.cli("--set", "store.check_identity=false", "domain", "add", "example.org")
+    site.cli("--set", "store.check_identity=false", "user", "add", USER, "--password-stdin", stdin=PASSWORD.encode())
     assert "has another store" in refusal(site, "serve")
+    assert site.code("deliver", USER, stdin=MESSAGE) == 75
     other = site.data_dir.rename(site.directory / "other")
     volume.rename(site.data_dir)
     assert messages(site.start()) == 1
@@ -117,6 +120,71 @@ def test_a_site_starts_only_on_its_own_store(site):
     assert f"remove {record}" in refusal(site, "serve")
     record.unlink()
     assert messages(site.start()) == 0
+
+
+def copy_store(site, name):
+    return shutil.copytree(site.data_dir, site.directory / name, ignore=shutil.ignore_patterns("*.sock", "reserve"))
+
+
+def test_an_older_copy_is_opened_only_after_schema_restored(site):
+    older = copy_store(site, "older")
+    assert send(site.start()) == 250
+    site.stop()
+    current = site.data_dir.rename(site.directory / "current")
+    older.rename(site.data_dir)
+    for words in (["serve"], ["user", "list"]):
+        assert "has an older state" in refusal(site, *words)
+    assert site.code("deliver", USER, stdin=MESSAGE) == 75
+    site.cli("--set", f"data_dir={current}", "user", "list")
+    site.cli("schema", "restored")
+    assert messages(site.start()) == 1
+    assert messages(site.restart()) == 1
+
+
+def test_commands_do_not_use_a_copy_while_the_server_has_the_original(site):
+    copy = copy_store(site.start(), "copy")
+    original = site.data_dir.rename(site.directory / "original")
+    copy.rename(site.data_dir)
+    assert site.code("deliver", USER, stdin=MESSAGE) == 75
+    assert b"is running, but does not answer" in site.cli("health", check=False).stderr
+    shutil.rmtree(site.data_dir)
+    original.rename(site.data_dir)
+
+
+def assert_refusals(server, code, login):
+    assert (rcpt(server), rcpt(server, "bob@example.org"), rcpt(server, "bob@example.com")) == (250, code, code)
+    with contextlib.closing(poplib.POP3(*server.address("pop3"))) as pop3:
+        pop3.user("bob@example.org")
+        with pytest.raises(poplib.error_proto, match=login):
+            pop3.pass_(PASSWORD)
+
+
+def test_refusals_are_temporary_after_lost_commits(offline):
+    offline.add_alice().deliver(MESSAGE, USER)
+    older = copy_store(offline, "older")
+    offline.cli("user", "add", "bob@example.org", "--password-stdin", stdin=PASSWORD.encode())
+    offline.deliver(MESSAGE, "bob@example.org")
+    shutil.copy(older / "posthouse.db", offline.data_dir)
+    assert offline.code("deliver", "bob@example.org", stdin=MESSAGE) == 75
+    assert_refusals(offline.start(), 451, "SYS/TEMP")
+    assert_reported(offline, "commits-lost", "lost/00000001")
+    shutil.rmtree(offline.data_dir / "lost")
+    assert_cleared(offline, "commits-lost")
+    assert_refusals(offline, 550, "AUTH")
+
+
+def test_refusals_are_temporary_once_a_backup_is_newer(offline):
+    older = copy_store(offline.add_alice(), "older")
+    offline.cli("backup", offline.directory / "backup")
+    shutil.rmtree(offline.data_dir)
+    older.rename(offline.data_dir)
+    offline.start().cli("backup", offline.directory / "backup", "--keep", "1", check=False)
+    assert_refusals(offline, 451, "SYS/TEMP")
+    assert_refusals(offline.restart(), 451, "SYS/TEMP")
+    assert len(problems(offline, "store-went-back")) == 1
+    offline.stop()
+    offline.cli("schema", "restored")
+    assert_refusals(offline.start(), 550, "AUTH")
 
 
 def test_a_restore_replaces_the_recorded_store(site, offline):

@@ -163,6 +163,9 @@ int ph_backup_state_record(const struct ph_admin *admin, const char *directory,
         ph_store_task_progress_remove(&plan, ph_bytes_str(FAILURE_ROW));
     }
     const int result = ph_db_apply(admin->db, &plan, err);
+    if (counts->newer[0] != '\0') {
+        ph_backup_state_doubt(admin->db);
+    }
     if (result != PH_OK && failure != NULL) {
         ph_problem_raise(admin->log,
                          &(struct ph_problem){PH_PROBLEM_BACKUP_UNRECORDED,
@@ -174,12 +177,8 @@ int ph_backup_state_record(const struct ph_admin *admin, const char *directory,
     return result;
 }
 
-static int read_doubts(struct ph_db *db, json_t *state, struct ph_error *err)
+static int read_went_back(struct ph_db *db, json_t *state, struct ph_error *err)
 {
-    struct ph_error doubt = {0};
-    if (ph_evidence_check(ph_db_evidence(db), &doubt) != PH_OK) {
-        json_object_set_new(state, "doubt", ph_op_string(ph_bytes_str(doubt.text)));
-    }
     json_auto_t *rows = json_object();
     json_int_t restored = 0;
     /* Nothing would replace a damaged row, and the manifests have the finding too. */
@@ -192,6 +191,23 @@ static int read_doubts(struct ph_db *db, json_t *state, struct ph_error *err)
                             json_sprintf(PH_BACKUP_WENT_BACK, ph_json_text_or_empty(finding, "generation")));
     }
     return PH_OK;
+}
+
+void ph_backup_state_doubt(struct ph_db *db)
+{
+    json_auto_t *state = json_object();
+    if (read_went_back(db, state, NULL) == PH_OK && ph_json_text(state, "wentBack") != NULL) {
+        ph_evidence_doubt(ph_db_evidence(db), PH_PROBLEM_BACKUP_NEWER, "%s", ph_json_text(state, "wentBack"));
+    }
+}
+
+static int read_doubts(struct ph_db *db, json_t *state, struct ph_error *err)
+{
+    struct ph_error doubt = {0};
+    if (ph_evidence_check(ph_db_evidence(db), &doubt) != PH_OK) {
+        json_object_set_new(state, "doubt", ph_op_string(ph_bytes_str(doubt.text)));
+    }
+    return read_went_back(db, state, err);
 }
 
 int ph_backup_state_read(const struct ph_admin *admin, json_t **out_state, struct ph_error *err)

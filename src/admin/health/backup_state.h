@@ -27,6 +27,9 @@ json_t *ph_backup_state_result(const struct ph_backup_counts *counts, const json
  * that is newer than the store until the store skips its numbers, and doubt while the store may be incomplete. */
 int ph_backup_state_read(const struct ph_admin *admin, json_t **out_state, struct ph_error *err) PH_MUST_USE;
 
+/* Records a doubt about DB (base/evidence.h) if that state has wentBack. */
+void ph_backup_state_doubt(struct ph_db *db);
+
 /* Commits the serial of a new backup if the store can be written. Returns such a state with the serials added. */
 json_t *ph_backup_state_begin(const struct ph_admin *admin);
 /* Returns what a STATE from either function, or NULL, means for a backup to DIRECTORY. */

@@ -432,7 +432,7 @@ static int lock_data_dir(struct ph_server *server, struct ph_error *err)
 static int try_layers(struct ph_server *server, struct ph_error *err)
 {
     if (serves_mail(server)) {
-        return ph_layers_open_recorded(&server->layers, server->config, &server->log,
+        return ph_layers_open_recorded(&server->layers, server->config, &server->log, false,
                                        server->store_watch.record, err);
     }
     return server->standby.mode == PH_MODE_MIRROR

@@ -10,10 +10,11 @@
 #include "base/local.h"
 #include "base/periodic.h"
 #include "blob/segment/open_files.h"
+#include "blob/segment/unnamed.h"
 #include "db/evidence.h"
 #include "db/sqlite/open_files.h"
 
-enum { INTERVAL_MS = 5000 };
+enum { INTERVAL_MS = 5000, RUNS_PER_RECORD = 12 };
 
 static bool is_sqlite(const struct ph_server *server)
 {
@@ -42,16 +43,28 @@ void ph_store_watch_prepare(struct ph_server *server)
 /* A store that has not been set up is not recorded, so that the one from the package's first start can be replaced. */
 static void record_store(void *ctx)
 {
-    const struct ph_server *server = ctx;
+    struct ph_server *server = ctx;
     struct ph_error err = {0};
     if (server->store_watch.record == NULL ||
         ph_accounts_check_set_up(server->layers.accounts, &err) != PH_OK) {
         return;
     }
-    if (ph_store_record_write(server->store_watch.record, server->layers.db, &err) == PH_OK) {
+    server->store_watch.runs_until_record = RUNS_PER_RECORD;
+    if (ph_store_record_write(server->store_watch.record, server->layers.db, server->root.data_dir, &err) ==
+        PH_OK) {
         ph_problem_clear(&server->log, PH_PROBLEM_STORE_RECORD, NULL);
     } else {
         report_record(server, &err);
+    }
+}
+
+static void watch_age(struct ph_server *server)
+{
+    ph_segment_unnamed_doubt(server->layers.blobs);
+    if (server->store_watch.runs_until_record > 1) {
+        server->store_watch.runs_until_record--;
+    } else {
+        record_store(server);
     }
 }
 
@@ -75,7 +88,7 @@ static int run(void *ctx, struct ph_error *err)
     }
     if (result == PH_OK) {
         ph_evidence_confirm(evidence, PH_PROBLEM_STORE_FILES);
-        record_store(ctx);
+        watch_age(ctx);
     }
     return result;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The job `store-files` of a server on SQLite. It compares the store's open files with their paths, and records the store's identity. */
+/* The job `store-files` of a server on SQLite. It compares the store's open files with their paths, and records the store's identity and age. */
 #ifndef PH_APP_SERVER_STORE_WATCH_H
 #define PH_APP_SERVER_STORE_WATCH_H
 
@@ -10,6 +10,7 @@ struct ph_server;
 struct ph_store_watch {
     struct ph_store_record *record; /* NULL: the store's identity is not checked */
     struct ph_periodic *job;
+    unsigned runs_until_record;
 };
 
 /* Opens the record. Call it before privileges are lowered. A failure is a problem, and does not prevent the start. */

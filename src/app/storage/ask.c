@@ -10,6 +10,7 @@
 #include "admin/client.h"
 #include "admin/operations/run.h"
 #include "app/storage/layers.h"
+#include "app/storage/store_record.h"
 #include "base/local.h"
 #include "base/thread.h"
 
@@ -68,7 +69,9 @@ static int run_without_store(const struct ph_config *config, const struct ph_adm
                              .version = PH_VERSION};
     struct ph_error missing = {0};
     PH_TRY(ph_admin_run(&admin, request, sink, out_result, err));
-    if (ph_layers_require_store(config, &missing) != PH_OK) {
+    PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
+    if (ph_store_record_check_unused(record, config->root->data_dir, &missing) != PH_OK ||
+        ph_layers_require_store(config, &missing) != PH_OK) {
         json_object_set_new(*out_result, "warning", json_string(missing.text));
     }
     return PH_OK;

@@ -13,6 +13,7 @@
 #include "account/guards.h"
 #include "account/set_up.h"
 #include "admin/audit/audit.h"
+#include "admin/health/backup_state.h"
 #include "admin/health/disk_holders.h"
 #include "app/config/client_setup.h"
 #include "app/config/router.h"
@@ -342,6 +343,9 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
     }
     if (!layers->is_mirror && !layers->config->is_side_store) {
         ph_accounts_require_set_up(layers->accounts);
+        if (!is_cassandra(layers)) {
+            ph_backup_state_doubt(layers->db);
+        }
     }
     if (!layers->is_brief) { /* raises the problem, or spares the first client a read */
         (void)!ph_accounts_check_set_up(layers->accounts, &(struct ph_error){0});
@@ -678,19 +682,21 @@ static int open_all(struct ph_layers *layers, struct ph_error *err)
     return result;
 }
 
+int ph_layers_open_recorded(struct ph_layers *layers, const struct ph_config *config,
+                            const struct ph_log *log, bool is_brief, const struct ph_store_record *record,
+                            struct ph_error *err)
+{
+    *layers = (struct ph_layers){.config = config, .log = log, .is_brief = is_brief, .record = record};
+    const int result = open_all(layers, err);
+    layers->record = NULL;
+    return result;
+}
+
 int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,
                    bool is_brief, struct ph_error *err)
 {
-    *layers = (struct ph_layers){.config = config, .log = log, .is_brief = is_brief};
-    return open_all(layers, err);
-}
-
-int ph_layers_open_recorded(struct ph_layers *layers, const struct ph_config *config,
-                            const struct ph_log *log, const struct ph_store_record *record,
-                            struct ph_error *err)
-{
-    *layers = (struct ph_layers){.config = config, .log = log, .record = record};
-    return open_all(layers, err);
+    PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
+    return ph_layers_open_recorded(layers, config, log, is_brief, record, err);
 }
 
 int ph_layers_open_mirror(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,

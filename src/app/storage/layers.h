@@ -22,7 +22,7 @@ struct ph_layers {
     bool has_ids;
     bool is_brief;
     bool is_mirror;                       /* the store is a mirror's copy */
-    const struct ph_store_record *record; /* NULL: any store is accepted */
+    const struct ph_store_record *record; /* used while opening; NULL: any store is accepted */
     struct ph_db *db;
     struct ph_cipher *cipher; /* NULL: the store is not encrypted */
     struct ph_blob_store *blobs;
@@ -47,9 +47,9 @@ int ph_layers_refuse_partial_store(const struct ph_config *config, struct ph_err
 /* IS_BRIEF: for one command, not for a server. PH_EBUSY: another process has the store, which ERR names. After a failure everything is closed again. */
 int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,
                    bool is_brief, struct ph_error *err) PH_MUST_USE;
-/* The same for a server, whose store must be the one in RECORD (app/storage/store_record.h). RECORD may be NULL. */
+/* The same with RECORD instead of the site's own (app/storage/store_record.h). With NULL, any store is accepted. */
 int ph_layers_open_recorded(struct ph_layers *layers, const struct ph_config *config,
-                            const struct ph_log *log, const struct ph_store_record *record,
+                            const struct ph_log *log, bool is_brief, const struct ph_store_record *record,
                             struct ph_error *err) PH_MUST_USE;
 /* The same for `posthouse mirror`, whose store may be new. */
 int ph_layers_open_mirror(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,

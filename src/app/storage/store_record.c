@@ -1,21 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The file has one line: the identity by which backups and mirrors know the store, in hexadecimal. */
+/*
+ * The file has three lines: the identity by which backups and mirrors know the store, in hexadecimal; the mark; and data_dir.
+ * The mark is a number that only rises. It is committed to the store first, so a store with a lower one is an older copy.
+ * The server holds a read lock on the file while it has the store open.
+ */
 #include "app/storage/store_record.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sodium.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "app/config/config.h"
+#include "base/future.h"
 #include "base/local.h"
 #include "base/mem.h"
+#include "db/restored.h"
 #include "migrate/store/standby.h"
+#include "store/task_progress.h"
 
 #define SYSTEM_DIRECTORY "/var/lib/posthouse-site"
 
-enum { LINE_BYTES = (2 * PH_STANDBY_IDENTITY_BYTES) + 1 };
+enum { IDENTITY_BYTES = (2 * PH_STANDBY_IDENTITY_BYTES) + 1, FILE_BYTES = PATH_MAX + 128 };
+
+struct content {
+    char text[FILE_BYTES];
+    struct ph_bytes identity; /* empty: any store is accepted */
+    uint64_t mark;
+    struct ph_bytes data_dir;
+};
 
 struct ph_store_record {
     char *path;
@@ -78,43 +93,134 @@ void ph_store_record_close(struct ph_store_record **record)
     }
 }
 
-static int format_identity(struct ph_db *db, char out_line[LINE_BYTES], struct ph_error *err)
+static struct ph_bytes next_line(struct ph_bytes *rest)
+{
+    const struct ph_bytes line = ph_bytes_first(*rest, ph_bytes_find(*rest, '\n'));
+    const size_t taken = line.len < rest->len ? line.len + 1 : line.len;
+    *rest = ph_bytes_of(rest->ptr + taken, rest->len - taken);
+    return line;
+}
+
+static int read_content(const struct ph_store_record *record, struct content *out, struct ph_error *err)
+{
+    const ssize_t length = pread(record->fd, out->text, sizeof out->text, 0);
+    struct ph_bytes rest = ph_bytes_of(out->text, length < 0 ? 0 : (size_t)length);
+    out->identity = next_line(&rest);
+    if (!ph_bytes_to_u64(next_line(&rest), &out->mark)) {
+        out->mark = 0;
+    }
+    out->data_dir = next_line(&rest);
+    return length < 0 ? ph_fail_errno(err, PH_EUNAVAILABLE, errno, "%.200s", record->path) : PH_OK;
+}
+
+struct ph_store_record *ph_store_record_find(const struct ph_config *config)
+{
+    if (!config->root->store.check_identity || config->root->store.engine != PH_CONFIG_ENGINE_SQLITE ||
+        config->is_side_store || config->file == NULL) {
+        return NULL;
+    }
+    PH_LOCAL_HEAP char *path = choose_path(config->file);
+    const int fd = open_file(path, O_RDONLY);
+    if (fd < 0) {
+        return NULL;
+    }
+    struct content content;
+    struct ph_store_record *record = ph_alloc(sizeof *record);
+    *record = (struct ph_store_record){ph_strdup(path), fd};
+    if (read_content(record, &content, NULL) != PH_OK ||
+        !ph_bytes_eq(content.data_dir, ph_bytes_str(config->root->data_dir))) {
+        ph_store_record_close(&record);
+    }
+    return record;
+}
+
+static int format_identity(struct ph_db *db, char out_text[IDENTITY_BYTES], struct ph_error *err)
 {
     uint8_t identity[PH_STANDBY_IDENTITY_BYTES];
     PH_TRY(ph_standby_identity(db, identity, err));
-    sodium_bin2hex(out_line, LINE_BYTES, identity, sizeof identity);
-    out_line[LINE_BYTES - 1] = '\n';
+    sodium_bin2hex(out_text, IDENTITY_BYTES, identity, sizeof identity);
     return PH_OK;
+}
+
+/* A store without a mark was prepared by a restore. An unreadable mark is reported as damage, and proves nothing. */
+static bool is_older(struct ph_db *db, uint64_t recorded)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_task_progress row = {0};
+    struct ph_error ignored = {0};
+    uint64_t mark = 0;
+    return ph_store_task_progress_get(db, PH_BYTES(PH_RESTORED_SITE_MARK), &arena, &row, &ignored) == PH_OK &&
+           ph_bytes_to_u64(row.state, &mark) && mark < recorded;
+}
+
+int ph_store_record_check_unused(const struct ph_store_record *record, const char *data_dir,
+                                 struct ph_error *err)
+{
+    struct flock lock = {.l_type = F_WRLCK};
+    if (record == NULL || fcntl(record->fd, F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) {
+        return PH_OK;
+    }
+    return ph_fail(err, PH_EUNAVAILABLE,
+                   "this site's server (process %d) is running, but does not answer in %.100s: "
+                   "if that directory was replaced or hidden by a mount, undo that",
+                   (int)lock.l_pid, data_dir);
 }
 
 int ph_store_record_check(const struct ph_store_record *record, struct ph_db *db, const char *data_dir,
                           struct ph_error *err)
 {
-    char recorded[LINE_BYTES] = {0};
-    char found[LINE_BYTES];
-    const ssize_t length = record == NULL ? 0 : pread(record->fd, recorded, sizeof recorded, 0);
-    if (length <= 0) {
-        return length == 0 ? PH_OK : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "%.200s", record->path);
-    }
-    if (db != NULL) {
-        PH_TRY(format_identity(db, found, err));
-        if (memcmp(recorded, found, sizeof found) == 0) {
-            return PH_OK;
-        }
-    }
-    return ph_fail(err, PH_EUNAVAILABLE,
-                   "%.60s has %s: mount the site's volume or restore a backup; to start anyway, remove %.90s",
-                   data_dir, db == NULL ? "lost its store" : "another store", record->path);
-}
-
-int ph_store_record_write(struct ph_store_record *record, struct ph_db *db, struct ph_error *err)
-{
-    char line[LINE_BYTES];
-    if (pread(record->fd, line, sizeof line, 0) > 0) {
+    struct content content;
+    char found[IDENTITY_BYTES] = "";
+    if (record == NULL) {
         return PH_OK;
     }
-    PH_TRY(format_identity(db, line, err));
-    if (pwrite(record->fd, line, sizeof line, 0) != (ssize_t)sizeof line || fsync(record->fd) != 0) {
+    PH_TRY(read_content(record, &content, err));
+    if (content.identity.len == 0) {
+        return PH_OK;
+    }
+    PH_TRY(ph_store_record_check_unused(record, data_dir, err));
+    PH_TRY(db != NULL ? format_identity(db, found, err) : PH_OK);
+    if (!ph_bytes_eq(content.identity, ph_bytes_str(found))) {
+        return ph_fail(
+            err, PH_EUNAVAILABLE,
+            "%.60s has %s: mount the site's volume or restore a backup; to start anyway, remove %.90s",
+            data_dir, db == NULL ? "lost its store" : "another store", record->path);
+    }
+    return is_older(db, content.mark)
+               ? ph_fail(err, PH_EUNAVAILABLE,
+                         "%.90s has an older state of the store: put back the current volume, database or "
+                         "write-ahead log; to go on with this state, run `posthouse schema restored`",
+                         data_dir)
+               : PH_OK;
+}
+
+/* Returns the new mark. If the store refuses it, as on a full disk, the recorded one is still true. */
+static uint64_t raise_mark(struct ph_db *db, uint64_t recorded)
+{
+    const int64_t now_ms = ph_real_ms(&ph_clock_system);
+    const uint64_t mark = (uint64_t)now_ms > recorded ? (uint64_t)now_ms : recorded + 1;
+    PH_LOCAL_ARENA(arena);
+    const struct ph_task_progress row = {
+        PH_BYTES(""), ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)mark))};
+    struct ph_plan plan;
+    ph_plan_init(&plan, &arena);
+    ph_store_task_progress_put(&plan, PH_BYTES(PH_RESTORED_SITE_MARK), &row, now_ms);
+    return ph_db_apply(db, &plan, &(struct ph_error){0}) == PH_OK ? mark : recorded;
+}
+
+int ph_store_record_write(struct ph_store_record *record, struct ph_db *db, const char *data_dir,
+                          struct ph_error *err)
+{
+    struct content content;
+    char identity[IDENTITY_BYTES];
+    (void)fcntl(record->fd, F_SETLK, &(struct flock){.l_type = F_RDLCK});
+    PH_TRY(read_content(record, &content, err));
+    PH_TRY(format_identity(db, identity, err));
+    PH_LOCAL_BUF(text, SIZE_MAX);
+    ph_buf_printf(&text, "%s\n%llu\n%s\n", identity, (unsigned long long)raise_mark(db, content.mark),
+                  data_dir);
+    if (pwrite(record->fd, ph_buf_cstr(&text), text.len, 0) != (ssize_t)text.len ||
+        fdatasync(record->fd) != 0) {
         const int cause = errno == EBADF ? EACCES : errno; /* it could be opened only for reading */
         return ph_fail_errno(err, PH_EUNAVAILABLE, cause, "cannot record the store's identity in %.160s",
                              record->path);

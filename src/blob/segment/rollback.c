@@ -234,5 +234,6 @@ int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_
         result = ph_db_skip_numbers(store->db, 0, err);
         result = result == PH_OK ? save_all(&q, err) : result;
     }
+    ph_segment_unnamed_doubt(&store->base);
     return result;
 }

@@ -16,6 +16,7 @@
 #include "base/write_all.h"
 #include "blob/segment/scan.h"
 #include "blob/segment/store-private.h"
+#include "db/evidence.h"
 
 struct search {
     struct ph_segment_store *store;
@@ -102,6 +103,20 @@ int ph_segment_unnamed_list(struct ph_blob_store *base, uint32_t **out_numbers, 
     }
     free((void *)entries);
     return PH_OK;
+}
+
+void ph_segment_unnamed_doubt(struct ph_blob_store *store)
+{
+    struct ph_evidence *evidence = ph_db_evidence(((struct ph_segment_store *)store)->db);
+    PH_LOCAL_HEAP uint32_t *numbers = NULL;
+    size_t count = 0;
+    const int result = ph_segment_unnamed_list(store, &numbers, &count, NULL);
+    if (count > 0) {
+        ph_evidence_doubt(evidence, PH_PROBLEM_COMMITS_LOST, "the database has lost commits: see lost/%08u",
+                          numbers[0]);
+    } else if (result == PH_OK) {
+        ph_evidence_confirm(evidence, PH_PROBLEM_COMMITS_LOST);
+    }
 }
 
 uint64_t ph_segment_unnamed_saved(struct ph_blob_store *store, uint32_t number)

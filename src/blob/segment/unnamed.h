@@ -34,6 +34,9 @@ int ph_segment_unnamed_flag(struct ph_blob_store *store, uint32_t number, struct
 int ph_segment_unnamed_list(struct ph_blob_store *store, uint32_t **out_numbers, size_t *out_count,
                             struct ph_error *err) PH_MUST_USE;
 
+/* Records a doubt about the store (base/evidence.h) while there is such a directory, and ends it when there is none. */
+void ph_segment_unnamed_doubt(struct ph_blob_store *store);
+
 /* Counts the files in the directory for segment NUMBER. */
 uint64_t ph_segment_unnamed_saved(struct ph_blob_store *store, uint32_t number);
 

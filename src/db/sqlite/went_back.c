@@ -193,7 +193,8 @@ static int renew_progress(struct skipping *s)
 {
     const char *sql = ph_arena_printf(
         s->arena,
-        "DELETE FROM taskprogress WHERE name = '" PH_RESTORED_BACKUP_FAILURE "'; "
+        "DELETE FROM taskprogress WHERE name IN ('" PH_RESTORED_BACKUP_FAILURE "', '" PH_RESTORED_SITE_MARK
+        "'); "
         "INSERT OR REPLACE INTO taskprogress (name, position) VALUES ('" PH_RESTORED_MARKER
         "', randomblob(16)); "
         "INSERT OR REPLACE INTO taskprogress (name) VALUES ('" PH_RESTORED_NEW_EPOCH "'); "

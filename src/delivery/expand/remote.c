@@ -8,6 +8,7 @@
  * would show the recipients of one message to each other.
  */
 #include "account/address.h"
+#include "account/set_up.h"
 #include "base/local.h"
 #include "delivery/expand/postmaster.h"
 #include "delivery/intake/intake.h"
@@ -199,8 +200,8 @@ static int resolve_outside(struct ph_delivery *delivery, struct ph_bytes address
     return outside_form(address, arena, &targets->outside->address, err);
 }
 
-int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address, bool may_relay,
-                        struct ph_resolved *out_resolved, struct ph_error *err)
+static int resolve(struct ph_delivery *delivery, struct ph_bytes address, bool may_relay,
+                   struct ph_resolved *out_resolved, struct ph_error *err)
 {
     struct ph_targets *targets = &out_resolved->targets;
     const bool can_send = ph_deliveries_can_send(delivery->shared);
@@ -228,6 +229,15 @@ int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address, b
                                        : resolve_local(delivery, address, targets, err);
     out_resolved->local = targets->address.len > 0 ? targets->address : address;
     return result;
+}
+
+int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address, bool may_relay,
+                        struct ph_resolved *out_resolved, struct ph_error *err)
+{
+    const int result = resolve(delivery, address, may_relay, out_resolved, err);
+    const int checked = ph_accounts_doubt_refusal(delivery->shared->options.accounts, result, err);
+    delivery->refusal = checked == result ? delivery->refusal : PH_REFUSAL_NONE;
+    return checked;
 }
 
 int ph_delivery_resolve_for_user(struct ph_delivery *delivery, struct ph_bytes address,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/intake/sender.h"
+#include "account/set_up.h"
 
 #include "account/address.h"
 #include "account/directory/directory.h"
@@ -109,9 +110,11 @@ int ph_deliveries_check_sender(struct ph_deliveries *deliveries, struct ph_bytes
     if (options->has_strict_senders) {
         return check_strictly(options->accounts, user, sender, arena, err);
     }
-    return options->allows_any_sender
-               ? check_isolation(options->accounts, user, sender, arena, err)
-               : ph_sender_check(options->accounts, options->subaddress_separator, user, sender, arena, err);
+    const int result =
+        options->allows_any_sender
+            ? check_isolation(options->accounts, user, sender, arena, err)
+            : ph_sender_check(options->accounts, options->subaddress_separator, user, sender, arena, err);
+    return ph_accounts_doubt_refusal(options->accounts, result, err);
 }
 
 static int check_address(struct ph_bytes address, void *ctx)
