@@ -26,7 +26,7 @@
 #include "base/thread.h"
 #include "net/pool.h"
 
-enum { QUEUE_MAX = 4096, PASSWORD_MAX = 1024, SLOW_FAILURE_MS = 900, PROBE_VALID_MS = 1000 };
+enum { QUEUE_MAX = 4096, PASSWORD_MAX = 1024, SLOW_FAILURE_MS = 900, PROBE_PAUSE_MS = 10 };
 /* Firewalls drop idle connections silently, which would look like a timeout. */
 enum { IDLE_MS_MAX = 60 * 1000 };
 
@@ -39,7 +39,13 @@ struct server {
     struct ph_ldap_server_status status;
     uint64_t retry_ms; /* 0 unless it is being skipped */
     struct ph_evidence *evidence;
-    _Atomic uint64_t probe_due_ms;
+    struct {
+        uint64_t started; /* counts; at most one probe is in flight */
+        uint64_t ended;
+        uint64_t pause_end_us;
+        struct ph_error error; /* of the last one that ended */
+        struct ph_cond has_ended;
+    } probes;
     /* For searches, and for users' binds, which change the identity of a connection. */
     PH_ARRAY(struct idle_connection) idle[2];
 };
@@ -344,7 +350,6 @@ static int try_server(struct ph_ldap_client *client, struct server *server, cons
 static int probe(struct ph_ldap_client *client, struct server *server, struct ph_error *err)
 {
     const struct ph_ldap_options *options = &client->options;
-    const uint64_t started_ms = ph_mono_ms(options->clock);
     PH_LOCAL_ARENA(arena);
     const struct ph_ldap_search search = {
         .filter = ph_arena_printf(&arena, "(&%s(|(%s=*)%s))", options->user_filter, options->mail_attribute,
@@ -366,18 +371,46 @@ static int probe(struct ph_ldap_client *client, struct server *server, struct ph
     } else {
         ph_evidence_confirm(server->evidence, PH_PROBLEM_LDAP_EMPTY);
     }
-    server->probe_due_ms = started_ms + PROBE_VALID_MS;
     return PH_OK;
+}
+
+/* Waits for a probe that starts after this call, because an earlier one may have seen users who are gone. Concurrent callers share
+ * it, and they also share the failure of an earlier one. */
+static int await_probe(struct ph_ldap_client *client, struct server *server, bool may_pause,
+                       struct ph_error *err)
+{
+    __auto_type probes = &server->probes;
+    pthread_mutex_lock(&client->lock);
+    const uint64_t started = probes->started;
+    const uint64_t ended = probes->ended;
+    while (probes->ended <= started && (probes->ended == ended || probes->error.code == PH_OK)) {
+        if (probes->started > probes->ended) {
+            ph_cond_wait(&probes->has_ended, &client->lock);
+        } else if (may_pause && ph_after_ms(0) < probes->pause_end_us) {
+            (void)ph_cond_wait_until(&probes->has_ended, &client->lock, probes->pause_end_us);
+        } else {
+            struct ph_error failure = {0};
+            probes->started++;
+            probes->pause_end_us = ph_after_ms(PROBE_PAUSE_MS);
+            pthread_mutex_unlock(&client->lock);
+            failure.code = probe(client, server, &failure);
+            pthread_mutex_lock(&client->lock);
+            probes->ended++;
+            probes->error = failure;
+            ph_cond_broadcast(&probes->has_ended);
+        }
+    }
+    const struct ph_error failure = probes->error;
+    pthread_mutex_unlock(&client->lock);
+    return failure.code == PH_OK ? PH_OK : ph_fail(err, failure.code, "%s", failure.text);
 }
 
 /* Returns PH_OK if an absence on SERVER counts for REQUEST. */
 static int check_evidence(struct ph_ldap_client *client, struct server *server, const struct request *request,
                           struct ph_error *err)
 {
-    const bool may_share = request->search != NULL && !request->search->is_expected;
-    if (!client->options.allows_empty &&
-        (!may_share || ph_mono_ms(client->options.clock) >= server->probe_due_ms)) {
-        PH_TRY(probe(client, server, err));
+    if (!client->options.allows_empty) {
+        PH_TRY(await_probe(client, server, request->search == NULL || !request->search->is_expected, err));
     }
     return ph_evidence_check(server->evidence, NULL) == PH_OK
                ? PH_OK
@@ -519,6 +552,7 @@ int ph_ldap_client_new(const struct ph_ldap_options *options, struct ph_ldap_cli
     for (unsigned i = 0; i < options->urls.count; i++) {
         client->servers[i].status.url = options->urls.list[i];
         client->servers[i].evidence = ph_evidence_new(options->log, options->urls.list[i]);
+        ph_cond_init(&client->servers[i].probes.has_ended);
     }
     int result = ph_ldap_options_check(options, err);
     if (result == PH_OK && options->bind_dn[0] != '\0') {
@@ -554,6 +588,7 @@ void ph_ldap_client_free(struct ph_ldap_client **client_ptr)
     for (unsigned i = 0; i < client->options.urls.count; i++) {
         close_idle(&client->servers[i]);
         ph_evidence_free(&client->servers[i].evidence);
+        ph_cond_fini(&client->servers[i].probes.has_ended);
     }
     free(client->servers);
     pthread_mutex_destroy(&client->lock);

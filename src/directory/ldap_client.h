@@ -2,8 +2,8 @@
 /*
  * Requests to a directory with several servers: connection reuse, timeouts and failover.
  *
- * An empty result or a refused bind counts only if a probe finds a user on the same server (base/evidence.h). Otherwise that
- * server counts as down. Searches share a probe for a second, unless they expect an entry.
+ * An empty result or a refused bind counts only if a later probe finds a user on the same server (base/evidence.h). Otherwise that
+ * server counts as down. Concurrent requests share a probe. Unknown names and wrong passwords cause at most 100 probes a second.
  *
  * Threads: any. Blocking: for each request and probe, at most the timeout in the queue and the timeout for the request. A spare
  * thread replaces a worker that waits. Errors: PH_EUNAVAILABLE if no server answered.

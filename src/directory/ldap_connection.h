@@ -30,8 +30,7 @@ struct ph_ldap_search {
     /* Unless 0, the entries are read in pages (RFC 2696) until there are at least this many, and the rest is left out.
      * 1 uses a size limit instead, which leaves no state on the server. */
     unsigned wanted;
-    bool
-        is_expected; /* an empty result would be a deletion, so it needs a probe of its own (ldap_client.h) */
+    bool is_expected; /* not a name that a client may have guessed, so its probe is not rate-limited */
 };
 
 struct ph_ldap_connection {

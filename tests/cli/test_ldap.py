@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Users, aliases and groups from a real directory server."""
 
+import concurrent.futures
 import contextlib
 import imaplib
 import json
@@ -9,6 +10,7 @@ import shutil
 import smtplib
 import socket
 import ssl
+import time
 
 import pytest
 from test_lifecycle import change_store
@@ -304,6 +306,34 @@ def test_a_server_that_shows_no_user_is_down(slapd, serve):
         slapd.add(f"cn=all,{BASE}", "groupOfNames", mail="all@example.org", member=dn)
         assert [send(server, name) for name in names] == [250, 250, 250, 550]
     assert login(server, BOB) == 4
+
+
+def test_a_name_without_an_account_is_deferred_as_soon_as_the_directory_is_empty(slapd, serve):
+    dn = person(slapd, "bob")
+    server = serve(negative_cache_seconds=600)
+    assert send(server, BOB) == 250
+    for number in range(3):
+        other = person(slapd, f"new{number}")
+        assert send(server, f"unknown{number}@example.org") == 550
+        slapd.change(f"dn: {dn}", "changetype: delete", "", f"dn: {other}", "changetype: delete")
+        assert send(server, f"new{number}@example.org") == 451
+        person(slapd, "bob")
+        person(slapd, f"new{number}")
+        assert send(server, f"new{number}@example.org") == 250
+        slapd.delete(other)
+
+
+def test_a_dictionary_attack_causes_a_bounded_number_of_probes(slapd, serve):
+    slapd.add_bystander()
+    slapd.stop()
+    slapd.start(log_level="stats")
+    server = serve()
+    started = time.monotonic()
+    with concurrent.futures.ThreadPoolExecutor(16) as threads:
+        assert set(threads.map(lambda number: send(server, f"guess{number}@example.org"), range(160))) == {550}
+    seconds = time.monotonic() - started
+    log = (slapd.directory / "slapd.log").read_text()
+    assert 0 < log.count("(mail=*)") <= min(100 * seconds + 3, log.count("(mail=guess") - 1)
 
 
 @pytest.mark.parametrize("first_request", ["recipient", "bind", "member"])

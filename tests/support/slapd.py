@@ -53,11 +53,11 @@ class Slapd:
             f'database mdb\nsuffix "{BASE}"\nrootdn "{MANAGER}"\nrootpw "{MANAGER_PASSWORD}"\n'
             f"directory {self.directory / 'data'}\ndbnosync\n")
 
-    def start(self):
+    def start(self, log_level="none"):
         log = self.directory / "slapd.log"
         with log.open("ab") as output:
             self.process = subprocess.Popen(
-                ["/usr/sbin/slapd", "-d", "none", "-f", self.directory / "slapd.conf", "-h", f"{self.url} {self.tls_url}"],
+                ["/usr/sbin/slapd", "-d", log_level, "-f", self.directory / "slapd.conf", "-h", f"{self.url} {self.tls_url}"],
                 stdout=output, stderr=output)
         deadline = time.monotonic() + 60
         while True:
