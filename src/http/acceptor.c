@@ -13,7 +13,7 @@
 #include "http/poller.h"
 
 enum { LOG_INTERVAL_MS = 1000, RETRY_MS = 100 };
-enum problem { TOTAL_LIMIT, ADDRESS_LIMIT, NO_RESOURCES, PROBLEM_COUNT };
+enum problem { TOTAL_LIMIT, DESCRIPTOR_LIMIT, ADDRESS_LIMIT, NO_RESOURCES, PROBLEM_COUNT };
 
 struct ph_http_acceptor {
     struct ph_http_server *server;
@@ -45,6 +45,8 @@ static void refuse(struct ph_http_acceptor *acceptor, int fd, const struct ph_ad
     if (problem == TOTAL_LIMIT) {
         snprintf(why, sizeof why, "too many connections: %u allowed by %.80s", options->connections_max,
                  options->limit_name);
+    } else if (problem == DESCRIPTOR_LIMIT) {
+        snprintf(why, sizeof why, "too many connections of all protocols for the file descriptor limit");
     }
     ph_guest_refused(options->pool, options->protocol, peer, may_log(acceptor, problem) ? why : NULL);
     if (options->certificates == NULL) {
@@ -56,10 +58,16 @@ static void refuse(struct ph_http_acceptor *acceptor, int fd, const struct ph_ad
     close(fd);
 }
 
+static void uncount(const struct ph_http_options *options)
+{
+    atomic_fetch_sub(options->connection_count, 1);
+    ph_guest_return_descriptor(options->pool);
+}
+
 void ph_http_release(struct ph_http_server *server, const struct ph_address *peer)
 {
     ph_http_peers_remove(server->peers, peer);
-    atomic_fetch_sub(server->options.connection_count, 1);
+    uncount(&server->options);
 }
 
 /* The listeners for operators have small fixed limits, which two addresses could exhaust. */
@@ -75,10 +83,13 @@ static void admit(struct ph_http_acceptor *acceptor, const struct ph_http_accept
     const struct ph_address *peer = &accepted->peer;
     if (!ph_pool_trusts(options->pool, peer) && !ph_http_peers_have_room(server->peers, peer)) {
         refuse(acceptor, accepted->fd, peer, ADDRESS_LIMIT);
-    } else if (atomic_fetch_add(options->connection_count, 1) >= options->connections_max &&
-               !make_room(server)) {
-        atomic_fetch_sub(options->connection_count, 1);
-        refuse(acceptor, accepted->fd, peer, TOTAL_LIMIT);
+        return;
+    }
+    const bool is_full = atomic_fetch_add(options->connection_count, 1) >= options->connections_max;
+    const bool has_descriptor = ph_guest_take_descriptor(options->pool, options->is_for_operators);
+    if ((is_full || !has_descriptor) && !make_room(server)) {
+        uncount(options);
+        refuse(acceptor, accepted->fd, peer, is_full ? TOTAL_LIMIT : DESCRIPTOR_LIMIT);
     } else {
         ph_http_peers_add(server->peers, peer);
         ph_http_loop_add(server->loops[acceptor->next_loop], accepted);

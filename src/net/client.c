@@ -18,13 +18,11 @@
 
 #include "base/mem.h"
 #include "base/problems.h"
+#include "net/descriptors.h"
 #include "net/net-private.h"
 #include "net/ports.h"
 
-enum {
-    OTHER_DESCRIPTORS = 1024, /* for listeners, the store and spools */
-    WARNING_INTERVAL_MS = 60000,
-};
+enum { WARNING_INTERVAL_MS = 60000 };
 
 union socket_name {
     struct sockaddr any;
@@ -37,10 +35,10 @@ union socket_name {
 
 unsigned ph_clients_default_max(unsigned connections_max)
 {
-    struct rlimit limit = {.rlim_cur = OTHER_DESCRIPTORS};
+    struct rlimit limit = {.rlim_cur = PH_OTHER_DESCRIPTORS};
     (void)getrlimit(RLIMIT_NOFILE, &limit);
     const uint64_t all = limit.rlim_cur < UINT32_MAX ? limit.rlim_cur : UINT32_MAX;
-    const uint64_t reserved = (uint64_t)connections_max + OTHER_DESCRIPTORS;
+    const uint64_t reserved = (uint64_t)connections_max + PH_OTHER_DESCRIPTORS;
     return (unsigned)(all > reserved + all / 4 ? all - reserved : all / 4);
 }
 

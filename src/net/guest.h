@@ -29,6 +29,10 @@ struct ph_guest {
     struct ph_guest **previous;
 };
 
+/* Counts an accepted socket, and reports whether it is within net/descriptors.h. Return it in either case. */
+bool ph_guest_take_descriptor(struct ph_pool *pool, bool is_for_operators);
+void ph_guest_return_descriptor(struct ph_pool *pool);
+
 /* It is a session from now on; with TLS, from ph_guest_secured. */
 void ph_guest_enter(struct ph_pool *pool, struct ph_guest *guest);
 /* Its handshake is done; VERSION as TLS writes it: 0x0304 is TLS 1.3. */

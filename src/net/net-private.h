@@ -187,8 +187,10 @@ struct ph_pool {
     struct ph_guest *guests;   /* both the newest first */
     unsigned connection_count; /* incoming */
     unsigned client_count;     /* outgoing */
-    struct ph_map addresses;   /* connection counts: registry.c */
-    struct ph_map users;       /* the same by user: user_counts.c */
+    unsigned guest_descriptors;
+    unsigned descriptors_max; /* of incoming connections and guests together */
+    struct ph_map addresses;  /* connection counts: registry.c */
+    struct ph_map users;      /* the same by user: user_counts.c */
     struct ph_hash_key address_hash_key;
     uint64_t next_id;
     _Atomic uint64_t sweep_at_ms; /* no deadline or interval of a connection ends earlier */

@@ -8,6 +8,8 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "net/descriptors.h"
+#include "net/guest.h"
 #include "net/net-private.h"
 
 enum { TABLE_SIZE = 4096 };
@@ -21,6 +23,7 @@ struct ph_address_count {
 
 void ph_registry_init(struct ph_pool *pool)
 {
+    pool->descriptors_max = ph_incoming_descriptors();
     ph_map_init(&pool->addresses, TABLE_SIZE);
     ph_rand_fill(&ph_rand_system, &pool->address_hash_key, sizeof pool->address_hash_key);
 }
@@ -177,7 +180,31 @@ int ph_registry_add_client(struct ph_pool *pool, struct ph_conn *conn)
     return result;
 }
 
-enum { OPERATOR_CONNECTIONS = 16 };
+/* Above the limits. HTTP gets only half, so that its clients cannot lock out the admin socket. */
+enum { OPERATOR_CONNECTIONS = 16, OPERATOR_GUESTS = OPERATOR_CONNECTIONS / 2 };
+
+static bool lacks_descriptors(const struct ph_pool *pool, unsigned extra_connections)
+{
+    const unsigned each = pool->options.has_front ? 2 : 1;
+    return (pool->connection_count * each) + pool->guest_descriptors >
+           pool->descriptors_max + (extra_connections * each);
+}
+
+bool ph_guest_take_descriptor(struct ph_pool *pool, bool is_for_operators)
+{
+    pthread_mutex_lock(&pool->list_lock);
+    pool->guest_descriptors++;
+    const bool fits = !lacks_descriptors(pool, is_for_operators ? OPERATOR_GUESTS : 0);
+    pthread_mutex_unlock(&pool->list_lock);
+    return fits;
+}
+
+void ph_guest_return_descriptor(struct ph_pool *pool)
+{
+    pthread_mutex_lock(&pool->list_lock);
+    pool->guest_descriptors--;
+    pthread_mutex_unlock(&pool->list_lock);
+}
 
 const char *ph_registry_add(struct ph_pool *pool, struct ph_conn *conn)
 {
@@ -187,8 +214,9 @@ const char *ph_registry_add(struct ph_pool *pool, struct ph_conn *conn)
     pool->accepted++;
     /* An operator must be able to list and close the connections of a full server. */
     const unsigned extra = conn->listener->options.service->is_for_operators ? OPERATOR_CONNECTIONS : 0;
-    const char *trouble =
-        pool->connection_count > pool->options.connections_max + extra ? "too many connections" : NULL;
+    const bool is_full =
+        pool->connection_count > pool->options.connections_max + extra || lacks_descriptors(pool, extra);
+    const char *trouble = is_full ? "too many connections" : NULL;
     /* Behind a proxy the address is not known yet. */
     if (trouble == NULL && !conn->listener->options.has_proxy_header) {
         trouble = count_locked(pool, conn);

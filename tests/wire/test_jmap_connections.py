@@ -202,7 +202,7 @@ def test_the_limit_is_shared_by_listeners_logged_and_counted():
 
 def test_the_limit_leaves_file_descriptors_for_other_work():
     files = min(800, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
-    allowed = files // 4 * 3
+    allowed = files // 2 // 4 * 3  # half are reserved
     with running(prefix=("prlimit", f"--nofile={files}")) as (server, users), contextlib.ExitStack() as stack:
         for _ in range(allowed):
             stack.enter_context(dial(server))

@@ -45,7 +45,7 @@ class Pongs:
 @pytest.fixture
 def server():
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    assert hard // 4 * 3 > CONNECTIONS, f"the hard limit of file descriptors is {hard}"
+    assert (hard - 1024) // 4 * 3 > CONNECTIONS, f"the hard limit of file descriptors is {hard}"
     with running(users=0, settings={"log": {"level": "info"}}) as (started, _):
         lines = "".join(f"{user}:{{PLAIN}}{PASSWORD}\n" for user in USERS)
         assert run_import(started, "user", lines)[0] == {"added": len(USERS)}

@@ -2,7 +2,6 @@
 #include "app/server/http_services.h"
 
 #include <stdlib.h>
-#include <sys/resource.h>
 
 #include "acme/acme.h"
 #include "app/config/client_setup.h"
@@ -10,6 +9,7 @@
 #include "base/mem.h"
 #include "jmap/push/pusher.h"
 #include "jmap/state/snapshots.h"
+#include "net/descriptors.h"
 #include "net/tls.h"
 #include "store/account/secret.h"
 
@@ -69,20 +69,20 @@ static bool answer_challenge(void *ctx, const char *host, char **out_certificate
 static void set_limits(struct ph_http_services *services, const struct ph_config_jmap *config,
                        enum ph_config_protocol protocol, struct ph_http_options *options)
 {
-    struct rlimit limit;
     if (protocol != PH_CONFIG_PROTOCOL_JMAP) {
         options->connections_max = protocol == PH_CONFIG_PROTOCOL_HTTP ? PLAIN_HTTP_MAX : ADMINISTRATORS_MAX;
         options->connections_per_address_max = options->connections_max / 2;
         options->limit_name = "the fixed limit of this listener";
-        return;
+    } else {
+        options->connections_max = config->connections;
+        options->connections_per_address_max = config->connections_per_address;
+        options->connection_count = &services->jmap_connections;
+        options->limit_name = "jmap.connections";
     }
-    options->connections_max = config->connections;
-    options->connections_per_address_max = config->connections_per_address;
-    options->connection_count = &services->jmap_connections;
-    options->limit_name = "jmap.connections";
-    /* Leave descriptors for the store and the other protocols. */
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur / 4 * 3 < config->connections) {
-        options->connections_max = (unsigned)(limit.rlim_cur / 4 * 3);
+    /* Leave descriptors for the other protocols. */
+    const unsigned share = ph_incoming_descriptors() / 4 * 3;
+    if (share < options->connections_max) {
+        options->connections_max = share;
         options->limit_name = "the file descriptor limit";
     }
 }

@@ -30,9 +30,8 @@
 #include "delivery/filing/script_threads.h"
 #include "delivery/statistics.h"
 #include "mailbox/view/view.h"
+#include "net/descriptors.h"
 
-/* Descriptors besides those of connections: listeners, the store, spools, the standard ones. */
-enum { OTHER_DESCRIPTORS = 1024 };
 /* More than there are scrubs, which may take days: nobody is to wait for them. Two of one operation never run at once. */
 enum { TASKS_MAX = 8 };
 enum { LOCK_PATIENCE_MS = 10000, LOCK_PAUSE_MS = 50 };
@@ -55,10 +54,7 @@ static rlim_t descriptors_per_connection(const struct ph_config_root *root)
  * admin socket. */
 static unsigned connections_max(const struct ph_config_root *root)
 {
-    struct rlimit limit = {.rlim_cur = RLIM_INFINITY};
-    (void)getrlimit(RLIMIT_NOFILE, &limit);
-    const rlim_t others = limit.rlim_cur / 2 < OTHER_DESCRIPTORS ? limit.rlim_cur / 2 : OTHER_DESCRIPTORS;
-    const rlim_t allowed = (limit.rlim_cur - others) / descriptors_per_connection(root);
+    const rlim_t allowed = ph_incoming_descriptors() / descriptors_per_connection(root);
     return allowed < root->limits.connections ? (unsigned)allowed : root->limits.connections;
 }
 
@@ -71,7 +67,7 @@ static void raise_descriptors(const struct ph_server *server)
     }
     limit.rlim_cur = limit.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &limit);
-    rlim_t wanted = (descriptors_per_connection(root) * root->limits.connections) + OTHER_DESCRIPTORS;
+    rlim_t wanted = (descriptors_per_connection(root) * root->limits.connections) + PH_OTHER_DESCRIPTORS;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < wanted) {
         ph_log_event(
             &server->log, PH_LOG_WARNING, "few-descriptors",

@@ -26,9 +26,10 @@
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/rfc3339.h"
+#include "net/descriptors.h"
 #include "net/x509_file.h"
 
-enum { PATIENCE_SECONDS = 5, OTHER_DESCRIPTORS = 1024 };
+enum { PATIENCE_SECONDS = 5 };
 
 /* ---- What it says ---- */
 
@@ -72,7 +73,7 @@ static void check_descriptors(struct ph_doctor *doctor, long pid)
     if (limits != NULL) {
         fclose(limits);
     }
-    unsigned long wanted = doctor->config->root->limits.connections + (unsigned long)OTHER_DESCRIPTORS;
+    unsigned long wanted = doctor->config->root->limits.connections + (unsigned long)PH_OTHER_DESCRIPTORS;
     if (soft != 0 && soft < wanted) {
         ph_doctor_wrong(doctor, "The server admits only as many connections as its open file limit allows.",
                         "raise LimitNOFILE in the unit, or lower limits.connections",
