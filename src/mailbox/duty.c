@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/duty.h"
 
+#include "base/local.h"
 #include "mailbox/mailbox-private.h"
 
 static const uint64_t LOOK_US = 20ULL * 1000 * 1000;
+
+static struct ph_uuid id_of(const char *name)
+{
+    return ph_uuid_from_name(PH_BYTES("#duty"), PH_BYTES(""), ph_bytes_str(name));
+}
 
 static int take(struct ph_mailboxes *mailboxes, struct ph_duty *duty, const struct ph_uuid *id,
                 struct ph_error *err)
@@ -39,7 +45,7 @@ bool ph_duty_is_ours(struct ph_mailboxes *mailboxes, struct ph_duty *duty)
         }
         return duty->lock.is_held;
     }
-    const struct ph_uuid id = ph_uuid_from_name(PH_BYTES("#duty"), PH_BYTES(""), ph_bytes_str(duty->name));
+    const struct ph_uuid id = id_of(duty->name);
     struct ph_node_lock seen = {.node = &mailboxes->node, .mailbox = id};
     if (ph_node_lock_look_alone(&seen, &ignored) == PH_OK && !seen.has_other &&
         take(mailboxes, duty, &id, &ignored) != PH_OK) {
@@ -51,4 +57,21 @@ bool ph_duty_is_ours(struct ph_mailboxes *mailboxes, struct ph_duty *duty)
 void ph_duty_end(struct ph_duty *duty)
 {
     ph_node_lock_release(&duty->lock);
+}
+
+int ph_duty_claim(struct ph_mailboxes *mailboxes, const char *name, unsigned seconds, bool *out_is_ours,
+                  struct ph_error *err)
+{
+    const struct ph_uuid id = id_of(name);
+    struct ph_node_lock lock = {.node = &mailboxes->node, .mailbox = id};
+    PH_TRY(mailboxes->caps.needs_node_locks ? ph_node_lock_look_alone(&lock, err) : PH_OK);
+    *out_is_ours = !lock.has_other;
+    if (!mailboxes->caps.needs_node_locks || lock.has_other) {
+        return PH_OK;
+    }
+    PH_LOCAL_ARENA(arena);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &arena);
+    ph_node_lock_take_for(&lock, &mailboxes->node, &id, seconds, &plan);
+    return ph_db_apply(mailboxes->db, &plan, err);
 }

@@ -25,4 +25,9 @@ bool ph_duty_is_ours(struct ph_mailboxes *mailboxes, struct ph_duty *duty);
 /* Another server may take it. */
 void ph_duty_end(struct ph_duty *duty);
 
+/* Claims the periodic work NAME for SECONDS, unless another process has. The claim outlives this process, so that a restart does not
+ * repeat the work. On a store that one server has alone, the work is always its own. */
+int ph_duty_claim(struct ph_mailboxes *mailboxes, const char *name, unsigned seconds, bool *out_is_ours,
+                  struct ph_error *err) PH_MUST_USE;
+
 #endif

@@ -10,9 +10,11 @@ import socket
 import pytest
 from conftest import PASSWORD, SETTINGS, USER, Store
 
-from support import damage, mirror
+from support import damage, lifetimes, mirror
 from support.erasure import erase, places
-from support.preload import move_to
+from support.jmap import Jmap
+from support.preload import move_to, shift_date
+from support.process import until
 
 VAULT = {"vault": {"days": 7}}
 FOLDERS = "SELECT mailboxName FROM mailboxPathV3 WHERE user LIKE '%#deleted'"
@@ -51,6 +53,26 @@ def test_the_purge_removes_the_expired_records_of_an_idle_user(site):
     site.cli("deleted", "purge", "--yes")
     assert damage.rows(site, ANNOTATIONS) == [(before - 1,)]  # the record of the expunge log of New
     site.cli("check", "--full")
+
+
+@pytest.mark.unencrypted
+def test_the_purge_removes_grants_uploads_and_submissions_when_they_expire(site):
+    def counts_after_purge():
+        site.cli("deleted", "purge", "--yes")
+        tables = ("annotation WHERE key LIKE 'G/%'", "imapUidTable", "(SELECT DISTINCT submission FROM outboundSubmissions)")
+        return [damage.rows(site, f"SELECT count(*) FROM {table}")[0][0] for table in tables]
+
+    with lifetimes.unreachable_relay() as relay:
+        site.config |= relay
+        site.write_config()
+        site.restart()
+        lifetimes.add_records(site, USER, PASSWORD)
+        assert counts_after_purge() == [1, 2, 1]
+        site.stop()
+    for days, expected in ((29, [0, 1, 1]), (31, [0, 1, 0])):
+        shift_date(site, days)
+        site.cli("clock", "confirm")
+        assert counts_after_purge() == expected
 
 
 def test_a_mirror_follows_a_vault_folder_that_is_removed_and_used_again():
@@ -106,6 +128,33 @@ def test_idle_clients_leave_the_server_the_descriptors_that_it_needs():
         assert client.append("INBOX", None, None, b"Subject: tea\r\n\r\nText\r\n")[0] == "OK"
         assert server.json("connection", "list")
         assert b"open file limit" in server.cli("health", check=False).stdout
+
+
+@pytest.mark.parametrize("has_front", [False, True])
+@pytest.mark.parametrize("order", [("jmap", "http", "admin", "imap"), ("imap", "admin", "http", "jmap")], ids=lambda order: order[0])
+def test_idle_clients_of_all_protocols_share_the_descriptors(order, has_front):
+    listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "none"} for protocol in order]
+    settings = SETTINGS | {"limits": {"unauthenticated_per_address": 0, "connections_per_address": 0},
+                           "jmap": {"connections_per_address": 0}, "sandbox": {"front_process": has_front}}
+    with Store(settings=settings, listeners=listeners, prefix=("prlimit", "--nofile=256")) as server, contextlib.ExitStack() as stack:
+        server.add_alice()
+        client = stack.enter_context(imaplib.IMAP4(*server.address("imap", "none"), timeout=60))
+        client.login(USER, PASSWORD)
+        descriptors = pathlib.Path(f"/proc/{server.process.pid}/fd")
+        own = len(list(descriptors.iterdir()))
+        with contextlib.ExitStack() as idle:
+            for protocol in order:
+                for _ in range(200):
+                    last = idle.enter_context(socket.create_connection(server.address(protocol, "none"), 20))
+                with contextlib.suppress(ConnectionError):  # any reply shows that the server has accepted all of them
+                    last.sendall(b"GET / HTTP/1.0\r\n\r\n")
+                    last.recv(100)
+            until(lambda: len(list(descriptors.iterdir())) - own <= 128 + 16, 10)
+            assert client.append("INBOX", None, None, b"Subject: tea\r\n\r\nText\r\n")[0] == "OK"
+            assert server.json("connection", "list") and not server.events("accept-failed")
+        until(lambda: len(server.json("connection", "list")) == 1)
+        with Jmap(server.address("jmap", "none"), USER, PASSWORD) as later:
+            assert later.call("Mailbox/get")["list"]
 
 
 def test_apply_stops_reading_at_its_limit(site):

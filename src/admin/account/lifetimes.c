@@ -2,6 +2,7 @@
 /* A row of account/records.def does not compile without one of the lifetimes that are defined here. */
 #include "admin/account/lifetimes.h"
 
+#include "account/account_state.h"
 #include "account/records.h"
 #include "auth/support.h"
 #include "base/local.h"
@@ -15,6 +16,7 @@
 struct purge {
     const struct ph_admin *admin;
     int64_t now_ms; /* the trusted date */
+    bool is_local;  /* otherwise marks, expunge logs and submissions have a TTL */
     struct ph_error *err;
     struct ph_bytes user;
     struct ph_plan *plan; /* of the user */
@@ -30,7 +32,9 @@ struct lifetime {
 
 static int expire_marks(const struct purge *purge, int kind)
 {
-    ph_record_expire_marks(purge->plan, (enum ph_record_id)kind, purge->user, purge->now_ms);
+    if (purge->is_local) {
+        ph_record_expire_marks(purge->plan, (enum ph_record_id)kind, purge->user, purge->now_ms);
+    }
     return PH_OK;
 }
 
@@ -41,7 +45,8 @@ static int expire_hidden_mailboxes(const struct purge *purge, int kind)
     struct ph_uploads uploads = {0};
     PH_TRY(
         ph_uploads_expire(mailboxes, purge->user, purge->now_ms - PH_UPLOAD_LIFE_MS, &uploads, purge->err));
-    return ph_vault_remove_empty_folders(mailboxes, purge->user, purge->err);
+    /* On Cassandra, no read shows that a folder stays empty. Another server may be copying the last copy of a message into it. */
+    return purge->is_local ? ph_vault_remove_empty_folders(mailboxes, purge->user, purge->err) : PH_OK;
 }
 
 static int expire_deleted_logs(const struct purge *purge, int kind)
@@ -52,14 +57,21 @@ static int expire_deleted_logs(const struct purge *purge, int kind)
 
 static int expire_grants(const struct purge *purge, int kind)
 {
-    (void)kind;
+    struct ph_account_states *states = ph_accounts_states(purge->admin->accounts);
+    /* Another datacenter may have renewed a grant. While one does not respond, the grants wait for a later purge. */
+    if (!ph_account_state_is_used(states, (enum ph_account_state)kind) ||
+        ph_account_states_confirm(states, &(struct ph_error){0}) != PH_OK) {
+        return PH_OK;
+    }
     return ph_support_expire(purge->admin->accounts, purge->err);
 }
 
 static int expire_submissions(const struct purge *purge, int kind)
 {
     (void)kind;
-    return ph_store_submission_expire(purge->admin->db, (uint64_t)purge->now_ms * 1000, purge->err);
+    return purge->is_local
+               ? ph_store_submission_expire(purge->admin->db, (uint64_t)purge->now_ms * 1000, purge->err)
+               : PH_OK;
 }
 
 static const struct lifetime KEPT = {.text = "until it is changed or removed"};
@@ -68,7 +80,8 @@ static const struct lifetime COMMAND = {.text = "until the command is complete"}
 static const struct lifetime UNSTORED = {.text = "not stored"};
 static const struct lifetime MARKS = {"until each entry expires", .of_user = expire_marks};
 static const struct lifetime MESSAGES = {
-    "until deleted, and then `vault.days`; an empty vault folder: until the next purge; an upload: a day",
+    "until deleted, and then `vault.days`; an upload: a day; an empty vault folder: until the next purge, but on Cassandra until "
+    "its user is removed, because another server may be writing into it",
     .of_user = expire_hidden_mailboxes};
 static const struct lifetime EXPUNGE_LOG = {"30 days", .of_user = expire_deleted_logs};
 static const struct lifetime GRANT = {"until the grant expires", .of_site = expire_grants};
@@ -117,15 +130,15 @@ static int purge_user(struct ph_bytes user, void *ctx)
     purge.user = user;
     purge.plan = &plan;
     PH_TRY(run_steps(&purge));
-    return ph_db_apply(purge.admin->db, &plan, purge.err);
+    return plan.count == 0 ? PH_OK : ph_db_apply(purge.admin->db, &plan, purge.err);
 }
 
 int ph_lifetimes_apply(const struct ph_admin *admin, struct ph_bytes user, struct ph_error *err)
 {
-    struct purge purge = {.admin = admin, .now_ms = ph_trusted_ms(admin->db, admin->clock), .err = err};
-    if (!ph_db_traits(admin->db)->is_local) {
-        return PH_OK;
-    }
+    struct purge purge = {.admin = admin,
+                          .now_ms = ph_trusted_ms(admin->db, admin->clock),
+                          .is_local = ph_db_traits(admin->db)->is_local,
+                          .err = err};
     if (user.len > 0) {
         return purge_user(user, &purge);
     }

@@ -12,8 +12,9 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
+#include "mailbox/duty.h"
 
-enum { CHECKS_PER_CACHE_TIME = 10, PURGE_INTERVAL_MS = 24 * 3600 * 1000 };
+enum { CHECKS_PER_CACHE_TIME = 10, PURGE_INTERVAL_MS = 24 * 3600 * 1000, PURGE_CLAIM_SECONDS = 23 * 3600 };
 
 struct ph_session_watch {
     const struct ph_admin *admin;
@@ -78,7 +79,9 @@ static int purge_daily(struct ph_session_watch *watch, struct ph_error *err)
     const struct ph_admin *admin = watch->admin;
     const uint64_t now_ms = ph_mono_ms(admin->clock);
     if (!admin->is_mirror && !admin->is_handing_over && now_ms >= watch->purge_due_ms) {
-        PH_TRY(ph_lifetimes_apply(admin, PH_BYTES(""), err));
+        bool is_ours = false;
+        PH_TRY(ph_duty_claim(admin->mailboxes, "purge", PURGE_CLAIM_SECONDS, &is_ours, err));
+        PH_TRY(is_ours ? ph_lifetimes_apply(admin, PH_BYTES(""), err) : PH_OK);
         watch->purge_due_ms = now_ms + PURGE_INTERVAL_MS;
     }
     return PH_OK;
