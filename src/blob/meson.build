@@ -45,6 +45,7 @@ sources = files(
   'segment/get.c',
   'segment/put.c',
   'segment/recovery.c',
+  'segment/reindex.c',
   'segment/replace.c',
   'segment/rollback.c',
   'segment/rows.c',

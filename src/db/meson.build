@@ -56,6 +56,7 @@ sources = files(
   'sqlite/page_layout.c',
   'sqlite/reader.c',
   'sqlite/reset_guard.c',
+  'sqlite/salvage.c',
   'sqlite/schema.c',
   'sqlite/text_index.c',
   'sqlite/wipe.c',

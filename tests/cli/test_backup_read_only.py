@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`backup` rescues a store from a file system that has become read-only."""
+"""`backup`, `export` and `check` work on a file system that has become read-only."""
 
 import contextlib
 import pathlib
@@ -30,6 +30,15 @@ def test_a_read_only_store_is_saved(offline: Store, tmp_path: pathlib.Path, end:
         subprocess.run([*disk.prefix, "mount", "-o", "remount,bind,ro", offline.data_dir], check=True)
         offline.prefix = disk.prefix
         assert b"read-only file system" in offline.cli("backup", tmp_path / "backups").stderr
+        offline.cli("export", USER, tmp_path / "exported")
+        assert len(list(tmp_path.glob("exported/cur/*"))) == len(messages)
+        offline.cli("check", "--full")
+        assert offline.code("check", "--repair") == 77
+        segment = disk.path / "segments/00000001.seg"
+        subprocess.run([*disk.prefix, "mount", "-o", "remount,bind,rw", offline.data_dir], check=True)
+        segment.unlink()
+        subprocess.run([*disk.prefix, "mount", "-o", "remount,bind,ro", offline.data_dir], check=True)
+        assert offline.code("check") == 65
         offline.prefix = []
     offline.cli("restore", tmp_path / "backups")
     offline.start()

@@ -193,6 +193,12 @@ def test_a_restore_replaces_the_recorded_store(site, offline):
     assert messages(site.start()) == 0
 
 
+def test_a_restore_into_another_directory_keeps_the_record(site):
+    site.cli("backup", site.directory / "backup")
+    site.cli("restore", site.directory / "backup", "--to", site.directory / "trial")
+    assert (site.directory / "posthouse.yaml.store-id").read_bytes()
+
+
 def test_a_migration_replaces_the_recorded_store(site):
     site.config["data_dir"] = str(site.directory / "target")
     target = site.directory / "target.yaml"

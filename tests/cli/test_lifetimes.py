@@ -101,6 +101,9 @@ def test_an_erasure_reports_a_replaced_store_and_leaves_it(site):
     for options in ([], ["--dry-run"], ["--force"]):
         report = erase(site, *options, code=65)
         assert places(report, "left") == {"old-store"} and any(str(old) in item["detail"] for item in report)
+    assert b"a restore replaced" not in site.cli("doctor", check=False).stdout
+    old = old.rename(site.data_dir / "before-restore-20200101T000000Z")
+    assert f"{old} has a store that a restore replaced".encode() in site.cli("doctor", check=False).stdout
     shutil.rmtree(old)
     erase(site)
 

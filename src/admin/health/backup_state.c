@@ -224,15 +224,22 @@ int ph_backup_state_read(const struct ph_admin *admin, json_t **out_state, struc
     return result;
 }
 
+int ph_backup_state_serial(struct ph_db *db, int64_t *out_serial, struct ph_error *err)
+{
+    json_auto_t *rows = json_object();
+    PH_TRY(read_outcome(db, BEGUN_ROW, rows, "last", err));
+    *out_serial = ph_json_number(json_object_get(rows, "last"), "serial");
+    return PH_OK;
+}
+
 /* Serials follow the date, so that a store that went back does not issue them again. */
 static void add_serials(const struct ph_admin *admin, json_t *state)
 {
-    json_auto_t *rows = json_object();
+    int64_t last = 0;
     json_int_t restored = 0;
-    const bool is_known = read_outcome(admin->db, BEGUN_ROW, rows, "last", NULL) == PH_OK &&
+    const bool is_known = ph_backup_state_serial(admin->db, &last, NULL) == PH_OK &&
                           read_restored(admin->db, &restored, NULL) == PH_OK;
     const int64_t now_ms = ph_real_ms(admin->clock);
-    const json_int_t last = ph_json_number(json_object_get(rows, "last"), "serial");
     const json_int_t next = last < now_ms ? now_ms : last + 1;
     json_auto_t *row = json_pack("{s:I}", "serial", next);
     PH_LOCAL_ARENA(arena);
@@ -243,8 +250,9 @@ static void add_serials(const struct ph_admin *admin, json_t *state)
     if (!is_known) { /* the write has replaced a damaged row */
         return;
     }
-    json_object_update_new(state, json_pack("{s:I, s:I, s:I}", "serial", is_committed ? next : last,
-                                            "lastSerial", last, "restored", restored));
+    json_object_update_new(state,
+                           json_pack("{s:I, s:I, s:I}", "serial", is_committed ? next : (json_int_t)last,
+                                     "lastSerial", (json_int_t)last, "restored", restored));
 }
 
 json_t *ph_backup_state_begin(const struct ph_admin *admin)

@@ -32,6 +32,8 @@ void ph_backup_state_doubt(struct ph_db *db);
 
 /* Commits the serial of a new backup if the store can be written. Returns such a state with the serials added. */
 json_t *ph_backup_state_begin(const struct ph_admin *admin);
+/* Reads the serial of the last backup that the store has begun, or 0. */
+int ph_backup_state_serial(struct ph_db *db, int64_t *out_serial, struct ph_error *err) PH_MUST_USE;
 /* Returns what a STATE from either function, or NULL, means for a backup to DIRECTORY. */
 struct ph_backup_past ph_backup_state_past(const json_t *state, const char *directory);
 

@@ -110,6 +110,21 @@ static int begin(struct ph_recovery_run *run)
     return result;
 }
 
+static int list_changes(struct ph_recovery_run *run)
+{
+    const struct ph_recovery *recovery = run->recovery;
+    if (recovery->lacks_settings) {
+        recovery->problem(
+            recovery->ctx, "changes of settings",
+            "not listed, because the old store has lost rows; an added user may lack a password or settings");
+        return PH_OK;
+    }
+    PH_TRY(ph_recovery_skip_damage(run, ph_recovery_changes(run), "changes of settings"));
+    return run->restore == NULL
+               ? ph_recovery_skip_damage(run, ph_recovery_lost_access(run), "changes of access")
+               : PH_OK;
+}
+
 int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -129,11 +144,7 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
                  : result;
     result = result == PH_OK ? ph_recovery_skip_damage(&run, ph_recovery_mail(&run), "users") : result;
     result = result == PH_OK ? ph_recovery_skip_damage(&run, ph_recovery_queue(&run), "queued mail") : result;
-    result = result == PH_OK ? ph_recovery_skip_damage(&run, ph_recovery_changes(&run), "changes of settings")
-                             : result;
-    result = result == PH_OK && run.restore == NULL
-                 ? ph_recovery_skip_damage(&run, ph_recovery_lost_access(&run), "changes of access")
-                 : result;
+    result = result == PH_OK ? list_changes(&run) : result;
     report_damage(recovery);
     json_decref(run.added);
     ph_buf_fini(&run.baseline);

@@ -15,7 +15,8 @@ struct ph_recovery {
     const struct ph_admin *old; /* open in this process */
     struct ph_admin_peer old_peer;
     struct ph_admin_peer live;
-    bool is_dry; /* the callbacks report what would be done */
+    bool lacks_settings; /* OLD has lost rows of accounts or settings to damage */
+    bool is_dry;         /* the callbacks report what would be done */
     /* Both or neither: the old account USER is the live account INTO. The live store remembers that. */
     const char *user;
     const char *into;

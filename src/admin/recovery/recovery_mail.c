@@ -44,6 +44,7 @@ struct account {
     struct folder *folder;           /* being copied */
     uint64_t recovered;              /* of that folder */
     uint64_t accounted;              /* of its missing messages: stored or reported */
+    json_t *old_ids;                 /* the UIDVALIDITY of each of its mailboxes, by id */
     json_t *live_names;              /* by mailbox id */
     struct ph_arena arena;
 };
@@ -112,6 +113,9 @@ static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
     struct ph_pop3_entry *entries = NULL;
     struct ph_pop3_uidls uidls = {0};
     size_t count = 0;
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&mailbox->id, id);
+    json_object_set_new(a->old_ids, id, json_integer(mailbox->uid_validity));
     int result = ph_salvage_listing(run->recovery->old, &mailbox->id, &entries, &count, &uidls, run->err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         struct missing one = {
@@ -128,7 +132,8 @@ static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
                 ph_array_push(&folder.missing, one);
             }
         }
-        result = skip_damage(a, result, mailbox, &one.id);
+        /* A listed message is missing only if its rows were lost. */
+        result = skip_damage(a, result == PH_ENOTFOUND ? PH_ECORRUPT : result, mailbox, &one.id);
     }
     ph_pop3_uidls_free(&uidls);
     free(entries);
@@ -171,22 +176,42 @@ static void report_stranded(struct account *a, const struct ph_recovery_account 
     }
 }
 
+/* Reports whether the live account has mailboxes, but none of the old account. The id of an INBOX depends only on the address. */
+static bool has_other_mailboxes(const struct account *a)
+{
+    json_t *live = json_object_get(a->live_names, "uid_validities");
+    for (void *at = json_object_iter(live); at != NULL; at = json_object_iter_next(live, at)) {
+        if (json_equal(json_object_get(a->old_ids, json_object_iter_key(at)), json_object_iter_value(at))) {
+            return false;
+        }
+    }
+    return json_object_size(live) > 0;
+}
+
 /* Sets restore.user, or reports that the person has no account in the live store. */
 static int find_user(struct account *a)
 {
     struct ph_recovery_run *run = a->run;
     const struct ph_bytes key = ph_identity_key(run->states, ph_bytes_str(a->restore.backup_user), &a->arena);
     struct ph_recovery_account found;
-    const int result = ph_recovery_provide(run, key, &found);
-    if (result == PH_OK && found.user == NULL) {
+    PH_TRY(ph_recovery_provide(run, key, &found));
+    if (found.user == NULL) {
         report_stranded(a, &found);
     }
     a->restore.user = found.user;
     a->restore.is_user_missing = found.is_new && run->recovery->is_dry;
-    return result != PH_OK || found.user == NULL || a->restore.is_user_missing
-               ? result
-               : ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "mailboxes", "user", found.user), NULL,
-                                 NULL, &a->live_names);
+    if (found.user == NULL || a->restore.is_user_missing) {
+        return PH_OK;
+    }
+    PH_TRY(ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "mailboxes", "user", found.user), NULL, NULL,
+                           &a->live_names));
+    /* A lost row may have recorded that the address passed to another person. */
+    if (run->recovery->lacks_settings && !found.is_new && !ph_bytes_eq(key, run->chosen) &&
+        has_other_mailboxes(a)) {
+        a->restore.user = NULL;
+        report_stranded(a, &found);
+    }
+    return PH_OK;
 }
 
 /* ---- Copying ---- */
@@ -326,7 +351,7 @@ static int recover_account(struct ph_bytes user, void *ctx)
 {
     struct ph_recovery_run *run = ctx;
     const struct ph_recovery *recovery = run->recovery;
-    struct account a = {.run = run};
+    struct account a = {.run = run, .old_ids = json_object()};
     ph_arena_init(&a.arena, 0);
     a.restore = (struct ph_account_restore){
         .backup_user = ph_arena_strdup(&a.arena, user),
@@ -356,6 +381,7 @@ static int recover_account(struct ph_bytes user, void *ctx)
         ph_array_fini(&a.folders.items[i].missing);
     }
     ph_array_fini(&a.folders);
+    json_decref(a.old_ids);
     json_decref(a.live_names);
     ph_arena_fini(&a.arena);
     return result;

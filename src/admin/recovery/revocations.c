@@ -168,7 +168,7 @@ static bool is_origin(const struct ph_revocations *r, const struct replaced *sto
 }
 
 int ph_revocations_add(struct ph_revocations *r, const struct ph_admin *replaced, uint64_t written_us,
-                       enum ph_kinship *out_kinship, struct ph_error *err)
+                       bool is_whole, enum ph_kinship *out_kinship, struct ph_error *err)
 {
     struct ph_source_info source;
     struct replaced store = {0};
@@ -185,7 +185,7 @@ int ph_revocations_add(struct ph_revocations *r, const struct ph_admin *replaced
         *out_kinship =
             result == PH_OK && has_common_hash(&store.items, &r->items) ? *out_kinship : PH_KIN_NONE;
     }
-    if (result == PH_OK && *out_kinship >= PH_KIN_RESTORED) {
+    if (result == PH_OK && is_whole && *out_kinship >= PH_KIN_RESTORED) {
         ph_array_push(&r->stores, store);
     } else {
         ph_array_fini(&store.items.list);

@@ -27,9 +27,11 @@ enum ph_kinship {
 };
 
 /* Adds a replaced store, the newest first. WRITTEN_US is the time of its last change. After PH_ECORRUPT the store is not added,
- * and *OUT_KINSHIP is PH_KIN_NONE unless it is known to continue the backup. */
+ * and *OUT_KINSHIP is PH_KIN_NONE unless it is known to continue the backup. Without IS_WHOLE, what the store lacks was not
+ * necessarily revoked, so only its kinship is found. */
 int ph_revocations_add(struct ph_revocations *revocations, const struct ph_admin *replaced,
-                       uint64_t written_us, enum ph_kinship *out_kinship, struct ph_error *err) PH_MUST_USE;
+                       uint64_t written_us, bool is_whole, enum ph_kinship *out_kinship,
+                       struct ph_error *err) PH_MUST_USE;
 /* Reports whether the added stores cover the whole time since the backup. */
 bool ph_revocations_are_complete(const struct ph_revocations *revocations);
 

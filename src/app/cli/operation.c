@@ -15,10 +15,12 @@
 #include "app/cli/output/output.h"
 #include "app/cli/output/output_overview.h"
 #include "app/cli/output/preview.h"
+#include "app/cli/transfer/old_store.h"
 #include "app/command/check_config.h"
 #include "app/command/input.h"
 #include "app/command/terminal.h"
 #include "app/storage/ask.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { MEMORY_BYTES = 1 << 20, END_PATIENCE_MS = 60000 };
@@ -185,6 +187,18 @@ static enum ph_ask_store store_for(const struct ph_cli_call *call)
     return ph_cli_creates_store(call) ? PH_ASK_ANY_STORE : PH_ASK_EXISTING_STORE;
 }
 
+/* Runs `check` on a store whose file system is read-only. */
+static int check_read_only(const struct ph_config *config, json_t *arguments,
+                           const struct ph_admin_sink *sink, json_t **out_answer, struct ph_error *err)
+{
+    PH_LOCAL(ph_site_reader_close) struct ph_site_reader store = {0};
+    PH_TRY(ph_site_reader_open(&store, config, err));
+    PH_TRY(ph_channel_ask(store.channel, "check", json_incref(arguments), NULL, sink, out_answer, err));
+    return store.old.has_bad_blocks
+               ? ph_fail(err, PH_ECORRUPT, "the database or an open segment has unreadable blocks")
+               : PH_OK;
+}
+
 /* `attention --check`. */
 static int run_as_plugin(const struct ph_cli_call *call)
 {
@@ -241,7 +255,10 @@ int ph_cli_operation(const struct ph_cli_call *call)
         struct ph_output output;
         ph_output_begin(&output, call, stdout, isatty(STDOUT_FILENO) != 0);
         const struct ph_admin_sink sink = ph_output_sink(&output);
-        result = ph_ask(config, &request, &sink, store_for(call), &answer, &err);
+        const bool only_reads = strcmp(request.operation, "check") == 0 && !ph_cli_has(call, PH_CLI_REPAIR);
+        result = only_reads && ph_site_is_read_only(config)
+                     ? check_read_only(config, arguments, &sink, &answer, &err)
+                     : ph_ask(config, &request, &sink, store_for(call), &answer, &err);
         wait_for_end(answer);
         ph_output_end(&output, answer);
         print_warning(call, answer);

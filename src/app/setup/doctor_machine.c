@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the machine under the server promises: room, syncs that reach a disk, the time. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -10,13 +11,15 @@
 #include <sys/stat.h>
 #include <sys/timex.h>
 #include <sys/vfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "admin/health/health.h"
 #include "app/setup/doctor.h"
 #include "base/clock.h"
+#include "db/restored.h"
 
-enum { SYNCS = 5, SYNC_MS_MANY = 100 };
+enum { SYNCS = 5, SYNC_MS_MANY = 100, REPLACED_DAYS_MANY = 30 };
 
 /* ---- The file system ---- */
 
@@ -114,6 +117,28 @@ static void check_sync(struct ph_doctor *doctor, const char *data_dir)
     }
 }
 
+static void check_replaced_stores(struct ph_doctor *doctor, const char *data_dir)
+{
+    struct dirent **entries = NULL;
+    const int count = scandir(data_dir, &entries, NULL, alphasort);
+    for (int i = 0; i < count; i++) {
+        struct tm parts = {0};
+        const bool is_replaced =
+            strptime(entries[i]->d_name, PH_RESTORED_ASIDE_PREFIX "%Y%m%dT%H%M%SZ", &parts) != NULL;
+        const int64_t days =
+            is_replaced ? ((int64_t)(ph_real_us(&ph_clock_system) / 1000000) - timegm(&parts)) / 86400 : 0;
+        if (days >= REPLACED_DAYS_MANY) {
+            char what[700];
+            (void)snprintf(what, sizeof what, "%.300s/%s has a store that a restore replaced %lld days ago",
+                           data_dir, entries[i]->d_name, (long long)days);
+            ph_doctor_advise(doctor, "It takes space, and deletions and `erase` do not reach its mail.",
+                             "remove it once you need none of its mail", what);
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+}
+
 void ph_doctor_disk(struct ph_doctor *doctor)
 {
     const struct ph_config_root *root = doctor->config->root;
@@ -131,6 +156,7 @@ void ph_doctor_disk(struct ph_doctor *doctor)
                         "the disk reserve.",
                         "free or add space; no restart is needed", "%s", room.cause);
     }
+    check_replaced_stores(doctor, root->data_dir);
     if (root->store.engine != PH_CONFIG_ENGINE_CASSANDRA) { /* there it has nothing that has to last */
         check_kind(doctor, root->data_dir);
         check_mount(doctor, root->data_dir);

@@ -56,7 +56,7 @@ static int finalize_sqlite(const struct ph_config *config, ph_sqlite_schema_each
     return result;
 }
 
-/* The age of the copy is unknown. The floor of db/restored.h, which grows with the date, stands in for it. */
+/* Skips UIDs and MODSEQs. The age of the copy is unknown, so this relies on the date-based minimum of db/restored.h. */
 static int skip_sqlite_numbers(const struct ph_config *config, ph_sqlite_schema_each *each, void *ctx,
                                struct ph_error *err)
 {

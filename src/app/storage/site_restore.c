@@ -154,7 +154,7 @@ static int walk(const struct pass *pass, const char *path, size_t len, int *out_
 
 /* ---- Files ---- */
 
-/* Another program, such as certbot, maintains the file behind such a link. */
+/* Reports whether PATH is a link to a non-empty file. Another program, such as certbot, maintains that file. */
 static bool is_working_link(const char *path, const struct stat *info)
 {
     struct stat target;

@@ -184,6 +184,8 @@ static int note_mailbox(const struct ph_mailbox *mailbox, void *ctx)
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&mailbox->id, id);
     json_object_set_new(op->result, id, ph_op_string(mailbox->name));
+    json_object_set_new(json_object_get(op->result, "uid_validities"), id,
+                        json_integer(mailbox->uid_validity));
     const int result = ph_acl_get(op->admin->mailboxes, &access, mailbox->user, mailbox->name, &op->arena,
                                   &entries, &count, op->err);
     if (result == PH_OK && count > 1) {
@@ -200,6 +202,7 @@ static int list_mailboxes(struct ph_operation *op, const struct ph_migration_sto
     struct ph_bytes user = {0};
     const int result = ph_op_user(op, &user);
     json_object_set_new(op->result, "shared", json_object());
+    json_object_set_new(op->result, "uid_validities", json_object());
     return result == PH_OK ? ph_mailbox_list(store->mailboxes, &access, user, note_mailbox, op, op->err)
                            : result;
 }

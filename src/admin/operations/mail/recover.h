@@ -13,7 +13,7 @@
  *     holder {name, at}         returns the "key" and the present name ("user") of who had the name then, "was_vacant",
  *                               "was_given_up", and whether the name "is_user" now
  *     mailboxes {user}          returns the stored name of each mailbox, by its id, and in "shared" the id and UIDVALIDITY
- *                               of each one that has an ACL, by its name
+ *                               of each one that has an ACL, by its name; "uid_validities" has that of each one, by its id
  *     deny {id, name, rights}   gives the mailbox a negative right for a user who is about to be added
  *     table {table}             returns the rows of ph_baseline_read_table as content
  *     access                    returns the rows of ph_lost_access_rows as content

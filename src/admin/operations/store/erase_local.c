@@ -26,7 +26,7 @@ static int erase_segments(struct ph_erasure *erasure)
     erasure->place = "segments";
     PH_TRY(ph_segment_store_erase(op->admin->blobs, &segments, op->err));
     return ph_erasure_report(erasure, PH_ERASE_DONE,
-                             "%llu dead bytes in %llu segments, beside %llu live bytes",
+                             "%llu dead bytes in %llu segments, which also hold %llu live bytes",
                              (unsigned long long)segments.dead_bytes, (unsigned long long)segments.segments,
                              (unsigned long long)segments.live_bytes);
 }

@@ -10,7 +10,6 @@
 #include <grp.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -95,9 +94,8 @@ void ph_cli_backup_record(struct ph_channel *channel, const char *directory,
 struct run {
     const struct ph_cli_call *call;
     const struct ph_config *config;
-    struct ph_channel *channel;
-    bool is_rescue; /* the data directory is read-only, and CHANNEL belongs to OLD */
-    struct ph_old_store old;
+    struct ph_site_reader store;
+    bool is_prepared; /* ph_cli_backup_prepare has run */
     json_t *site;
     json_t *arguments;
     json_t *answer;
@@ -119,7 +117,7 @@ static int ask_for_snapshot(struct run *run)
     json_object_set_new(run->arguments, "snapshot", json_true());
     const int result =
         json_dump_callback(run->site, put_site, &content, JSON_COMPACT) == 0
-            ? ph_channel_ask(run->channel, "backup", json_incref(run->arguments), &content, NULL,
+            ? ph_channel_ask(run->store.channel, "backup", json_incref(run->arguments), &content, NULL,
                              &run->answer, &run->err)
             : ph_fail(&run->err, PH_ELIMIT, "the site's files are larger than %d bytes", SITE_BYTES_MAX);
     ph_wipe(content.memory.ptr, content.memory.cap);
@@ -152,14 +150,14 @@ static int write_generation(struct run *run, const json_t *snapshot)
         return ph_fail(&run->err, PH_EBUG, "the server's description of the store is invalid");
     }
     PH_TRY(ph_key_row_parse(&key_row, &options->key_row, &run->err));
-    PH_TRY(run->is_rescue ? PH_OK : ph_cli_backup_prepare(run->config, options, &run->err));
+    PH_TRY(run->is_prepared ? PH_OK : ph_cli_backup_prepare(run->config, options, &run->err));
     json_object_set(run->site, "omitted", omitted); /* with the server's own --set options */
     json_auto_t *stored = store_site(run, snapshot);
     json_auto_t *about = json_pack("{s:s}", "engine", ph_layers_engine(run->config));
     options->is_incremental = ph_cli_has(run->call, PH_CLI_INCREMENTAL);
     options->keep = ph_cli_backup_keep(run->call);
     options->bytes_per_second =
-        ph_channel_admin(run->channel) == NULL ? PH_BACKUP_SERVING_BYTES_PER_SECOND : 0;
+        ph_channel_admin(run->store.channel) == NULL ? PH_BACKUP_SERVING_BYTES_PER_SECOND : 0;
     options->clock = &ph_clock_system;
     options->version = PH_VERSION;
     options->is_copy = ph_json_flag(snapshot, "copy");
@@ -168,8 +166,8 @@ static int write_generation(struct run *run, const json_t *snapshot)
     options->stored_site = stored;
     options->about = about;
     options->past = ph_backup_state_past(json_object_get(snapshot, "state"), options->directory);
-    if (run->is_rescue) {
-        options->recovered = run->old.temporary;
+    if (run->store.is_copy) {
+        options->recovered = run->store.old.temporary;
         options->past.serial = options->past.last_serial; /* the store itself has no newer one */
     }
     return ph_backup_make(options, &run->counts, &run->err);
@@ -180,12 +178,8 @@ static int back_up(struct run *run, const json_t *snapshot)
     int result = write_generation(run, snapshot);
     const bool is_made = result == PH_OK;
     result = is_made ? ph_backup_evaluate(&run->counts, &run->err) : result;
-    if (run->is_rescue) {
-        fputs(
-            "posthouse: warning: the store is on a read-only file system, so this backup is not recorded in it\n",
-            stderr);
-    } else {
-        ph_cli_backup_record(run->channel, run->options.directory, &run->counts,
+    if (!run->store.is_copy) {
+        ph_cli_backup_record(run->store.channel, run->options.directory, &run->counts,
                              result == PH_OK ? NULL : run->err.text);
     }
     if (is_made && run->counts.missing == 0) {
@@ -195,32 +189,15 @@ static int back_up(struct run *run, const json_t *snapshot)
     return result;
 }
 
-/* Opening a store writes to it, so a stopped one on a read-only file system is recovered in TMPDIR instead. */
 static int open_store(struct run *run)
 {
-    const char *data_dir = run->config->root->data_dir;
-    struct statvfs info;
-    const int result = ph_channel_open(run->config, &run->channel, &run->err);
-    if (result == PH_OK || statvfs(data_dir, &info) != 0 || (info.f_flag & ST_RDONLY) == 0) {
-        return result;
+    /* Root may become the store's owner here, who must then own the temporary copy. */
+    if (ph_site_is_read_only(run->config)) {
+        PH_TRY(ph_layers_require_store(run->config, &run->err));
+        PH_TRY(ph_cli_backup_prepare(run->config, &run->options, &run->err));
+        run->is_prepared = true;
     }
-    PH_TRY(ph_layers_require_store(run->config, &run->err));
-    /* Root may become the store's owner here, who must then own the temporary files. */
-    PH_TRY(ph_cli_backup_prepare(run->config, &run->options, &run->err));
-    run->is_rescue = true;
-    PH_TRY(ph_old_store_open(&run->old, run->config, data_dir, &run->err));
-    run->channel = run->old.side.channel;
-    return PH_OK;
-}
-
-static void close_store(struct run *run)
-{
-    struct ph_error cause = {0};
-    if (!run->is_rescue) {
-        ph_channel_close(&run->channel);
-    } else if (ph_old_store_close(&run->old, &cause) != PH_OK) {
-        ph_terminal_printf(stderr, "posthouse: warning: %s\n", cause.text);
-    }
+    return ph_site_reader_open(&run->store, run->config, &run->err);
 }
 
 int ph_cli_backup_make(const struct ph_cli_call *call, const struct ph_config *config)
@@ -240,7 +217,7 @@ int ph_cli_backup_make(const struct ph_cli_call *call, const struct ph_config *c
                                                                           : "written the backup itself");
         ph_cli_backup_print(call, run.answer);
     }
-    close_store(&run);
+    ph_site_reader_close(&run.store);
     json_decref(run.answer);
     json_decref(run.arguments);
     json_decref(run.site);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "admin/audit/audit.h"
+#include "admin/health/backup_state.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/recovery.h"
 #include "admin/recovery/revocations.h"
@@ -24,14 +25,18 @@
 #include "base/plural.h"
 #include "db/evidence.h"
 #include "db/restored.h"
+#include "migrate/store/standby.h"
 #include "task/backup/backup.h"
 #include "task/backup/unpack.h"
 
 enum { KEEPS_REVOCATIONS_FROM_LEVEL = 3, AUDIT_DAYS_MAX = 3650 };
 
+#define WENT_BACK "the replaced store had gone back to a state from before the backup"
+
 struct source {
     const char *directory;
     struct ph_old_store store;
+    bool is_older; /* it went back to a state from before the backup */
 };
 
 struct ending {
@@ -88,13 +93,18 @@ static int is_aside(const struct dirent *entry)
     return ph_bytes_starts(ph_bytes_str(entry->d_name), PH_BYTES(PH_RESTORED_ASIDE_PREFIX));
 }
 
-/* A store that was replaced before the backup was made knows nothing newer. Nor does one whose own restore never ended. The
- * date of a backup from the future says nothing. */
+/* Returns when the backup was made, or 0 if its date is in the future and so cannot order it. */
+static uint64_t backup_time_us(const struct ending *e)
+{
+    const uint64_t backup_us = ph_backup_time_us(e->end->generation);
+    return backup_us > ph_real_us(&ph_clock_system) ? 0 : backup_us;
+}
+
+/* Skips a store that was replaced before the backup was made, or whose own restore never ended: it has nothing newer. */
 static void find_directories(struct ending *e)
 {
     const struct ph_restore_end *end = e->end;
-    const uint64_t backup_us = ph_backup_time_us(end->generation);
-    const time_t backup_s = backup_us > ph_real_us(&ph_clock_system) ? 0 : (time_t)(backup_us / 1000000);
+    const time_t backup_s = (time_t)(backup_time_us(e) / 1000000);
     struct dirent **entries = NULL;
     const int count = scandir(end->target, &entries, is_aside, alphasort);
     const bool is_unfinished =
@@ -138,16 +148,23 @@ static void close_source(struct source *source)
     }
 }
 
+/* Returns the store that has the backup's state. */
+static const struct ph_side_store *backup_of(const struct ending *e)
+{
+    return e->backup.channel != NULL ? &e->backup : &e->restored;
+}
+
 /* The master key may have been changed since the backup. */
 static int open_source(struct ending *e, struct source *source, struct ph_error *err)
 {
     const struct ph_config *present = e->end->present;
-    int result = ph_old_store_open(&source->store, &e->config, source->directory, err);
+    const char *reference = backup_of(e)->root.data_dir;
+    int result = ph_old_store_open(&source->store, &e->config, source->directory, reference, err);
     if (result == PH_EINVALID && present != NULL && present->master_key != NULL) {
         close_source(source);
         result = ph_old_store_open(&source->store,
                                    &(struct ph_config){.root = &e->root, .master_key = present->master_key},
-                                   source->directory, err);
+                                   source->directory, reference, err);
     }
     return result;
 }
@@ -159,9 +176,45 @@ static int skip_source(struct ending *e, const char *directory, int result, cons
         (result == PH_EFULL || result == PH_EBUSY || result == PH_EDENIED || result == PH_EUNAVAILABLE)) {
         return ph_fail(e->err, result, "cannot read the replaced store: %.170s", cause->text);
     }
-    ph_terminal_printf(stderr, "posthouse: warning: cannot read the replaced store %s: %s\n", directory,
-                       cause->text);
+    ph_terminal_printf(stderr, "posthouse: warning: cannot read all of the replaced store %s: %s\n",
+                       directory, cause->text);
     e->has_unreadable = true;
+    return PH_OK;
+}
+
+/* A store commits the serial of a backup before that begins. If it has a lower one, it has lost commits since. */
+static bool has_gone_back(const struct ending *e, struct ph_db *db)
+{
+    uint8_t identity[PH_STANDBY_IDENTITY_BYTES];
+    uint8_t backup_identity[PH_STANDBY_IDENTITY_BYTES];
+    json_auto_t *manifest = NULL;
+    int64_t serial = 0;
+    return ph_backup_read_manifest(e->end->call->words[0], e->end->generation, &manifest, NULL) == PH_OK &&
+           ph_backup_state_serial(db, &serial, NULL) == PH_OK &&
+           serial < ph_json_number(manifest, "serial") && ph_standby_identity(db, identity, NULL) == PH_OK &&
+           ph_standby_identity(ph_channel_admin(backup_of(e)->channel)->db, backup_identity, NULL) == PH_OK &&
+           memcmp(identity, backup_identity, sizeof identity) == 0;
+}
+
+/* Adds SOURCE to the comparison, unless it lacks things that were never revoked. Fails like ph_revocations_add. */
+static int add_source(struct ending *e, struct source *source, enum ph_kinship *out_kinship,
+                      struct ph_error *err)
+{
+    const struct ph_admin *admin = ph_channel_admin(source->store.side.channel);
+    const bool lacks_settings = source->store.lacks_settings;
+    uint64_t restored_us = 0;
+    /* An earlier restore of an older generation also lowers the serial, but has recorded what it dropped. */
+    source->is_older = !lacks_settings &&
+                       ph_revocations_recorded_us(admin->db, &restored_us, NULL) == PH_OK &&
+                       restored_us <= backup_time_us(e) && has_gone_back(e, admin->db);
+    PH_TRY(ph_revocations_add(e->revocations, admin, written_us(e, source->directory),
+                              !lacks_settings && !source->is_older, out_kinship, err));
+    struct ph_error damage = {0};
+    if (*out_kinship >= PH_KIN_RESTORED &&
+        ph_evidence_check_kind(ph_db_evidence(admin->db), PH_PROBLEM_DAMAGE, &damage) != PH_OK) {
+        e->has_unreadable = true; /* the damage may have cost the last commits */
+        return lacks_settings ? ph_fail(err, PH_ECORRUPT, "%s", damage.text) : PH_OK;
+    }
     return PH_OK;
 }
 
@@ -173,20 +226,15 @@ static int read_sources(struct ending *e)
         struct source *source = ph_arena_zalloc(&e->arena, sizeof *source);
         struct ph_error cause = {0};
         source->directory = e->directories.items[i];
-        result = open_source(e, source, &cause);
         kinship = PH_KIN_NONE;
-        if (result == PH_OK) {
-            const struct ph_admin *admin = ph_channel_admin(source->store.side.channel);
-            result =
-                ph_revocations_add(e->revocations, admin, written_us(e, source->directory), &kinship, &cause);
-            /* Unreadable blocks may have held the last commits. */
-            e->has_unreadable |=
-                kinship >= PH_KIN_RESTORED &&
-                ph_evidence_check_kind(ph_db_evidence(admin->db), PH_PROBLEM_DAMAGE, NULL) != PH_OK;
-        }
+        result = open_source(e, source, &cause);
+        result = result == PH_OK ? add_source(e, source, &kinship, &cause) : result;
         if ((result == PH_OK || result == PH_ECORRUPT) && kinship >= PH_KIN_RESTORED) {
             ph_array_push(&e->sources, source); /* its mail may be intact */
-            e->is_compared |= result == PH_OK;
+            e->is_compared |= result == PH_OK && !source->is_older;
+            if (source->is_older) {
+                ph_terminal_printf(stderr, "posthouse: warning: %s: " WENT_BACK "\n", source->directory);
+            }
             result = result == PH_OK ? PH_OK : skip_source(e, source->directory, result, &cause);
             continue;
         }
@@ -203,12 +251,6 @@ static int read_sources(struct ending *e)
     return result;
 }
 
-/* Returns the store that has the backup's state. */
-static struct ph_channel *backup_of(const struct ending *e)
-{
-    return e->backup.channel != NULL ? e->backup.channel : e->restored.channel;
-}
-
 static int compare(struct ending *e)
 {
     const struct ph_restore_end *end = e->end;
@@ -217,7 +259,7 @@ static int compare(struct ending *e)
         PH_TRY(ph_restore_open_generation(end->call, &e->config, end->generation,
                                           path_in(e, e->temporary, "store"), &e->backup, e->err));
     }
-    PH_TRY(ph_revocations_new(ph_channel_admin(backup_of(e)), ph_backup_time_us(end->generation),
+    PH_TRY(ph_revocations_new(ph_channel_admin(backup_of(e)->channel), ph_backup_time_us(end->generation),
                               &e->revocations, e->err));
     PH_TRY(read_sources(e));
     ph_revocations_list(e->revocations, e->found);
@@ -273,11 +315,15 @@ static int keep_mail(struct ending *e, struct ph_channel *store)
     int result = PH_OK;
     ph_cli_recovery_init(&recovery, e->end->call);
     for (size_t i = 0; result == PH_OK && i < e->sources.count; i++) {
-        result =
-            ph_cli_recovery_run(&recovery, e->sources.items[i]->store.side.channel, store, &known, e->err);
+        result = ph_cli_recovery_run(&recovery, &e->sources.items[i]->store, store, &known, e->err);
         if (result == PH_EINVALID) {
             ph_cli_recovery_problem(&recovery, e->sources.items[i]->directory, e->err->text);
             result = PH_OK;
+        }
+        if (e->sources.items[i]->is_older) {
+            ph_cli_recovery_problem(&recovery, "newer mail",
+                                    WENT_BACK
+                                    ": mail that arrived between the backup and that loss is missing");
         }
     }
     if (e->has_unreadable || e->sources.count == 0) {

@@ -314,6 +314,17 @@ static int end_restore(struct restore *r, bool is_resumed)
     return result;
 }
 
+/* Lets the server accept the restored store. A restore --to another directory must not end the check of the site's own. */
+static void forget_store(const struct restore *r)
+{
+    PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
+    PH_LOCAL_HEAP char *data_dir = present == NULL ? NULL : realpath(present->root->data_dir, NULL);
+    PH_LOCAL_HEAP char *target = realpath(r->target, NULL);
+    if (r->config != NULL || (data_dir != NULL && target != NULL && strcmp(data_dir, target) == 0)) {
+        ph_store_record_forget(ph_cli_config_path(r->call));
+    }
+}
+
 static int restore_embedded(struct restore *r)
 {
     /* After an interruption, only the steps that follow the unpacking may be left to do. */
@@ -329,9 +340,9 @@ static int restore_embedded(struct restore *r)
         (void)!ph_issued_copy(r->target, r->directory, NULL);
     }
     result = result == PH_OK ? end_restore(r, is_resumed) : result;
-    result = result == PH_OK && !r->is_dry_run ? ph_backup_mark_finished(r->target, &r->err) : result;
     if (result == PH_OK && !r->is_dry_run) {
-        ph_store_record_forget(ph_cli_config_path(r->call));
+        forget_store(r);
+        result = ph_backup_mark_finished(r->target, &r->err);
     }
     /* After the store, because the configuration may name files in the data directory. */
     return result == PH_OK ? restore_site(r, false) : result;

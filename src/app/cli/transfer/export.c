@@ -11,6 +11,7 @@
 #include "admin/account/account_export.h"
 #include "app/cli/output/progress.h"
 #include "app/cli/transfer/export.h"
+#include "app/cli/transfer/old_store.h"
 #include "app/cli/transfer/remote.h"
 #include "app/command/check_config.h"
 #include "app/command/terminal.h"
@@ -126,10 +127,10 @@ int ph_cli_export(const struct ph_cli_call *call)
     struct export export = {.call = call, .user = call->words[0]};
     export.result = json_array();
     export.problems = json_array();
-    struct ph_channel *channel = NULL;
-    int result = ph_channel_open(config, &channel, &err);
+    struct ph_site_reader store;
+    int result = ph_site_reader_open(&store, config, &err);
     if (result == PH_OK) {
-        result = run(&export, channel, format, &err);
+        result = run(&export, store.channel, format, &err);
     }
     if (result == PH_OK && ph_cli_has(call, PH_CLI_JSON)) {
         json_t *answer = json_pack("{s:s, s:s, s:O, s:O}", "user", export.user, "path", call->words[1],
@@ -138,9 +139,10 @@ int ph_cli_export(const struct ph_cli_call *call)
         fputc('\n', stdout);
         json_decref(answer);
     }
-    code = result == PH_OK ? json_array_size(export.problems) > 0 ? EX_DATAERR : EX_OK
-                           : ph_cli_report(call, &err);
-    ph_channel_close(&channel);
+    code = result == PH_OK
+               ? json_array_size(export.problems) > 0 || store.old.has_bad_blocks ? EX_DATAERR : EX_OK
+               : ph_cli_report(call, &err);
+    ph_site_reader_close(&store);
     json_decref(export.result);
     json_decref(export.problems);
     ph_config_free(&config);

@@ -129,12 +129,13 @@ void ph_cli_recovery_fini(struct ph_cli_recovery *run)
     json_decref(run->problems);
 }
 
-int ph_cli_recovery_run(struct ph_cli_recovery *run, struct ph_channel *old, struct ph_channel *live,
+int ph_cli_recovery_run(struct ph_cli_recovery *run, const struct ph_old_store *old, struct ph_channel *live,
                         struct ph_buf *known, struct ph_error *err)
 {
     const struct ph_recovery recovery = {
-        .old = ph_channel_admin(old),
-        .old_peer = ph_cli_peer(old),
+        .old = ph_channel_admin(old->side.channel),
+        .old_peer = ph_cli_peer(old->side.channel),
+        .lacks_settings = old->lacks_settings,
         .live = ph_cli_peer(live),
         .is_dry = run->is_dry,
         .user = run->call->values[PH_CLI_USER],
@@ -160,8 +161,8 @@ static int recover(struct ph_cli_recovery *run, const struct ph_config *config, 
     if (result != PH_OK) {
         return result;
     }
-    result = ph_old_store_open(&old, config, directory, err);
-    result = result == PH_OK ? ph_cli_recovery_run(run, old.side.channel, live, NULL, err) : result;
+    result = ph_old_store_open(&old, config, directory, config->root->data_dir, err);
+    result = result == PH_OK ? ph_cli_recovery_run(run, &old, live, NULL, err) : result;
     if (ph_old_store_close(&old, &cause) != PH_OK) {
         ph_cli_recovery_problem(run, "temporary files", cause.text);
     }

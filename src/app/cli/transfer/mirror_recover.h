@@ -5,7 +5,7 @@
 
 #include "admin/account/account_inventory.h"
 #include "app/cli/cli.h"
-#include "app/storage/channel.h"
+#include "app/cli/transfer/old_store.h"
 
 struct ph_cli_recovery {
     const struct ph_cli_call *call;
@@ -25,8 +25,8 @@ struct ph_admin_peer ph_cli_peer(struct ph_channel *channel);
 
 void ph_cli_recovery_init(struct ph_cli_recovery *run, const struct ph_cli_call *call);
 void ph_cli_recovery_fini(struct ph_cli_recovery *run);
-/* OLD is open in this process. KNOWN is as in struct ph_recovery. */
-int ph_cli_recovery_run(struct ph_cli_recovery *run, struct ph_channel *old, struct ph_channel *live,
+/* KNOWN is as in struct ph_recovery. */
+int ph_cli_recovery_run(struct ph_cli_recovery *run, const struct ph_old_store *old, struct ph_channel *live,
                         struct ph_buf *known, struct ph_error *err) PH_MUST_USE;
 /* CTX is the run. */
 void ph_cli_recovery_problem(void *ctx, const char *where, const char *text);

@@ -12,19 +12,27 @@
 #include <sys/file.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "app/command/terminal.h"
 #include "app/storage/layers.h"
+#include "base/local.h"
 #include "base/write_all.h"
+#include "blob/segment/bad_blocks.h"
 #include "blob/segment/borrowed.h"
+#include "blob/segment/reindex.h"
 #include "blob/segment/rows.h"
 #include "db/sqlite/damage.h"
+#include "db/sqlite/salvage.h"
 #include "db/sqlite/sqlite.h"
 
 struct opening {
     const char *from; /* absolute */
     const char *to;
     const char *unreadable; /* describes the last block that could not be read; NULL: none */
+    const char *reference;  /* NULL: a damaged database is not salvaged */
+    struct ph_sqlite_salvage salvage;
     struct ph_arena arena;
     struct ph_error *err;
 };
@@ -43,20 +51,14 @@ static int fail_file(const struct opening *o, const char *verb, const char *path
 /* Continues a copy that has failed with EIO for one block, and returns its length like sendfile. */
 static ssize_t copy_block(struct opening *o, const char *name, int in, int out)
 {
-    uint8_t block[4096] = {0};
-    struct stat info;
+    uint8_t block[4096];
     const off_t at = lseek(out, 0, SEEK_CUR);
-    if (at < 0 || fstat(in, &info) != 0) {
-        return -1;
-    }
-    const off_t rest = (off_t)sizeof block - (at % (off_t)sizeof block);
-    const off_t length = info.st_size - at < rest ? info.st_size - at : rest;
+    const ssize_t length =
+        at < 0 ? -1 : ph_read_past_bad_blocks(in, block, sizeof block - ((size_t)at % sizeof block), at);
     if (length <= 0) {
-        return 0;
+        return length;
     }
-    if (pread(in, block, (size_t)length, at) != length) {
-        o->unreadable = ph_arena_printf(&o->arena, "%s cannot be read at byte %lld", name, (long long)at);
-    }
+    o->unreadable = ph_arena_printf(&o->arena, "%s cannot be read at byte %lld", name, (long long)at);
     return ph_write_all(out, ph_bytes_of(block, (size_t)length)) && lseek(in, at + length, SEEK_SET) >= 0
                ? length
                : -1;
@@ -102,30 +104,46 @@ static void ignore_upgrade(const char *text, const char *statement, void *ctx)
     (void)ctx;
 }
 
+static void note_damage(struct opening *o, struct ph_db *db)
+{
+    const char *tables = o->salvage.tables;
+    const char *text = tables[0] != '\0' ? ph_arena_printf(&o->arena, "rows of %s cannot be read", tables)
+                                         : "no table has lost rows";
+    if (o->salvage.is_damaged && o->unreadable != NULL) {
+        ph_sqlite_damage_note(db, ph_arena_printf(&o->arena, "%s; %s", o->unreadable, text));
+    } else if (o->salvage.is_damaged || o->unreadable != NULL) {
+        ph_sqlite_damage_note(db, o->salvage.is_damaged ? text : o->unreadable);
+    }
+}
+
+static int add_segments(struct opening *o, struct ph_db *db)
+{
+    const bool lacks_rows = o->salvage.lacks_places;
+    struct ph_segment_list list = {0};
+    PH_TRY(lacks_rows ? ph_segment_reindex_files(db, path_in(o, o->from, "segments"), o->err) : PH_OK);
+    PH_TRY(ph_segment_list(db, &o->arena, &list, o->err));
+    for (size_t i = 0; i < list.count; i++) {
+        PH_TRY(add_segment(o, &list.rows[i]));
+    }
+    return lacks_rows ? ph_segment_reindex_records(db, path_in(o, o->to, "segments"), o->err) : PH_OK;
+}
+
 static int make_copy(struct opening *o, const struct ph_config *config)
 {
     const char *segments = path_in(o, o->to, "segments");
-    struct ph_segment_list list = {0};
-    struct ph_db *db = NULL;
+    PH_LOCAL(ph_db_close) struct ph_db *db = NULL;
     struct ph_log log;
     ph_layers_log(config, &log);
     log.level = PH_LOG_ERROR;
     const struct ph_sqlite_options options = {.directory = o->to, .clock = &ph_clock_system, .log = &log};
-    int result = mkdir(segments, 0700) == 0 ? copy_file(o, "posthouse.db") : fail_file(o, "create", segments);
-    result = result == PH_OK ? copy_file(o, "posthouse.db-wal") : result;
-    result = result == PH_OK ? ph_sqlite_schema_work(o->to, true, ignore_upgrade, NULL, o->err) : result;
-    result = result == PH_OK ? ph_sqlite_open(&options, &db, o->err) : result;
-    if (result == PH_OK) {
-        if (o->unreadable != NULL) {
-            ph_sqlite_damage_note(db, o->unreadable);
-        }
-        result = ph_segment_list(db, &o->arena, &list, o->err);
-        ph_db_close(&db);
-    }
-    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
-        result = add_segment(o, &list.rows[i]);
-    }
-    return result;
+    PH_TRY(mkdir(segments, 0700) == 0 ? PH_OK : fail_file(o, "create", segments));
+    PH_TRY(copy_file(o, "posthouse.db"));
+    PH_TRY(copy_file(o, "posthouse.db-wal"));
+    PH_TRY(o->reference != NULL ? ph_sqlite_salvage(o->to, o->reference, &o->salvage, o->err) : PH_OK);
+    PH_TRY(ph_sqlite_schema_work(o->to, true, ignore_upgrade, NULL, o->err));
+    PH_TRY(ph_sqlite_open(&options, &db, o->err));
+    note_damage(o, db);
+    return add_segments(o, db);
 }
 
 /* Takes the store's own lock, so that no server starts on it and no second command reads it. A copy may lack the file. */
@@ -144,11 +162,11 @@ static int lock_store(struct opening *o, int *out_lock)
 }
 
 int ph_old_store_open(struct ph_old_store *store, const struct ph_config *config, const char *directory,
-                      struct ph_error *err)
+                      const char *reference, struct ph_error *err)
 {
     *store = (struct ph_old_store){.lock = -1};
     char *absolute = realpath(directory, NULL);
-    struct opening o = {.from = absolute, .err = err};
+    struct opening o = {.from = absolute, .reference = reference, .err = err};
     if (absolute == NULL) {
         return fail_file(&o, "open", directory);
     }
@@ -158,6 +176,8 @@ int ph_old_store_open(struct ph_old_store *store, const struct ph_config *config
     o.to = store->temporary;
     result = result == PH_OK ? make_copy(&o, config) : result;
     result = result == PH_OK ? ph_side_store_open(&store->side, config, o.to, '\0', err) : result;
+    store->has_bad_blocks = o.unreadable != NULL;
+    store->lacks_settings = o.salvage.lacks_settings;
     ph_arena_fini(&o.arena);
     free(absolute);
     return result;
@@ -173,4 +193,46 @@ int ph_old_store_close(struct ph_old_store *store, struct ph_error *err)
     free(store->temporary);
     *store = (struct ph_old_store){.lock = -1};
     return result;
+}
+
+/* ---- The site's own store ---- */
+
+bool ph_site_is_read_only(const struct ph_config *config)
+{
+    struct statvfs info;
+    return config->root->store.engine == PH_CONFIG_ENGINE_SQLITE &&
+           statvfs(config->root->data_dir, &info) == 0 && (info.f_flag & ST_RDONLY) != 0;
+}
+
+int ph_site_reader_open(struct ph_site_reader *reader, const struct ph_config *config, struct ph_error *err)
+{
+    *reader = (struct ph_site_reader){0};
+    const int result = ph_channel_open(config, &reader->channel, err);
+    if (result == PH_OK || !ph_site_is_read_only(config)) {
+        return result;
+    }
+    PH_TRY(ph_layers_require_store(config, err));
+    reader->is_copy = true;
+    PH_TRY(ph_old_store_open(&reader->old, config, config->root->data_dir, NULL, err));
+    reader->channel = reader->old.side.channel;
+    fputs(
+        "posthouse: warning: the store is on a read-only file system, so this command is not recorded in it\n",
+        stderr);
+    if (reader->old.has_bad_blocks) {
+        fputs(
+            "posthouse: warning: some blocks of the store cannot be read, so its newest mail may be missing\n",
+            stderr);
+    }
+    return PH_OK;
+}
+
+void ph_site_reader_close(struct ph_site_reader *reader)
+{
+    struct ph_error cause = {0};
+    if (!reader->is_copy) {
+        ph_channel_close(&reader->channel);
+    } else if (ph_old_store_close(&reader->old, &cause) != PH_OK) {
+        ph_terminal_printf(stderr, "posthouse: warning: %s\n", cause.text);
+    }
+    *reader = (struct ph_site_reader){0};
 }

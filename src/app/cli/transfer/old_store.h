@@ -13,12 +13,35 @@ struct ph_old_store {
     struct ph_side_store side;
     char *temporary;
     int lock;
+    bool has_bad_blocks; /* some could not be read, and are zeros in the copy */
+    bool lacks_settings; /* as in db/sqlite/salvage.h */
 };
 
-/* CONFIG is borrowed. PH_EBUSY: a process has the store open. Call ph_old_store_close after an error too. */
+/* Opens the store to recover its mail. A damaged database is salvaged with the help of the store in the directory REFERENCE
+ * (db/sqlite/salvage.h), and has the doubt PH_PROBLEM_DAMAGE. CONFIG is borrowed.
+ * PH_EBUSY: a process has the store open. Call ph_old_store_close after an error too. */
 int ph_old_store_open(struct ph_old_store *store, const struct ph_config *config, const char *directory,
-                      struct ph_error *err) PH_MUST_USE;
+                      const char *reference, struct ph_error *err) PH_MUST_USE;
 /* Fails if the temporary files cannot be removed. */
 int ph_old_store_close(struct ph_old_store *store, struct ph_error *err) PH_MUST_USE;
+
+/* ---- The site's own store, for a command that only reads ---- */
+
+/* Reports whether the site has a SQLite store on a read-only file system. */
+bool ph_site_is_read_only(const struct ph_config *config);
+
+/* Must not move while it is open. */
+struct ph_site_reader {
+    struct ph_channel *channel;
+    bool is_copy; /* CHANNEL belongs to OLD */
+    struct ph_old_store old;
+};
+
+/* Works like ph_channel_open. Opening a store writes to it, so a stopped one on a read-only file system is opened as an old store,
+ * with a warning. Its damage is left as it is. Call ph_site_reader_close after an error too. */
+int ph_site_reader_open(struct ph_site_reader *reader, const struct ph_config *config,
+                        struct ph_error *err) PH_MUST_USE;
+/* Accepts a zeroed READER. */
+void ph_site_reader_close(struct ph_site_reader *reader);
 
 #endif
