@@ -158,6 +158,7 @@ sources = files(
   'storage/encryption.c',
   'storage/layers.c',
   'storage/layers_admin.c',
+  'storage/layers_files.c',
   'storage/ldap.c',
   'storage/oidc.c',
   'storage/residency.c',

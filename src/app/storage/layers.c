@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/storage/layers.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -20,6 +19,7 @@
 #include "app/config/sender_auth.h"
 #include "app/storage/cassandra.h"
 #include "app/storage/encryption.h"
+#include "app/storage/layers_files.h"
 #include "app/storage/ldap.h"
 #include "app/storage/oidc.h"
 #include "app/storage/s3.h"
@@ -36,7 +36,6 @@
 #include "blob/spool_pool.h"
 #include "db/encryption.h"
 #include "db/optional.h"
-#include "db/restored.h"
 #include "db/separator.h"
 #include "db/sqlite/sqlite.h"
 #include "db/trusted_date.h"
@@ -83,94 +82,6 @@ static bool is_s3(const struct ph_layers *layers)
     return layers->config->root->store.content == PH_CONFIG_CONTENT_S3;
 }
 
-static int refuse_unfinished_restore(const struct ph_config *config, struct ph_error *err)
-{
-    static const char *const marks[] = {"restoring", PH_RESTORED_MOVING, PH_RESTORED_UNFINISHED};
-    const size_t count = config->is_side_store ? 2 : 3; /* the restore itself opens the store to finish it */
-    bool is_unfinished = false;
-    for (size_t i = 0; i < count; i++) {
-        char *mark = ph_layers_path(config, marks[i]);
-        is_unfinished = is_unfinished || access(mark, F_OK) == 0;
-        free(mark);
-    }
-    return is_unfinished ? ph_fail(err, PH_EUNAVAILABLE,
-                                   "%.180s: a restore was interrupted; run posthouse restore again",
-                                   config->root->data_dir)
-                         : PH_OK;
-}
-
-int ph_layers_require_store(const struct ph_config *config, struct ph_error *err)
-{
-    if (config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA) {
-        return PH_OK;
-    }
-    const int result = refuse_unfinished_restore(config, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    /* SQLite takes an empty file for a new database. Opening the store reports the other errors of stat. */
-    struct stat info;
-    char *path = ph_layers_path(config, "posthouse.db");
-    const bool is_found = stat(path, &info) == 0;
-    const bool is_absent = is_found ? info.st_size == 0 : errno == ENOENT;
-    free(path);
-    if (!is_absent) {
-        return PH_OK;
-    }
-    const char *directory = config->root->data_dir;
-    const char *cause = is_found ? "posthouse.db is empty" : "posthouse.db is missing";
-    return ph_fail(
-        err, PH_EUNAVAILABLE,
-        "there is no store in %.130s: %s; check data_dir and its mount, or start a new site's server",
-        directory, access(directory, F_OK) == 0 ? cause : "the directory is missing");
-}
-
-static bool has_data(const struct ph_config *config, const char *name)
-{
-    PH_LOCAL_HEAP char *path = ph_layers_path(config, name);
-    struct stat info;
-    return stat(path, &info) == 0 ? info.st_size > 0 : errno != ENOENT;
-}
-
-static bool has_segments(const struct ph_config *config)
-{
-    PH_LOCAL_HEAP char *path = ph_layers_path(config, "segments");
-    DIR *directory = opendir(path);
-    bool is_found = false;
-    if (directory != NULL) {
-        /* NOLINTNEXTLINE(concurrency-mt-unsafe): the stream is private */
-        for (const struct dirent *entry; !is_found && (entry = readdir(directory)) != NULL;) {
-            is_found = strstr(entry->d_name, ".seg") != NULL;
-        }
-        closedir(directory);
-    }
-    return is_found;
-}
-
-int ph_layers_refuse_partial_store(const struct ph_config *config, struct ph_error *err)
-{
-    /* The database is examined last, because another process may be creating the store. */
-    if ((has_data(config, "segment-mark") || has_data(config, "posthouse.db-wal") || has_segments(config)) &&
-        !has_data(config, "posthouse.db")) {
-        return ph_fail(
-            err, PH_EUNAVAILABLE,
-            "%.90s has files of a store, but posthouse.db is missing or empty: put it back, or run "
-            "`posthouse restore --force`; for a new site, move those files away",
-            config->root->data_dir);
-    }
-    return PH_OK;
-}
-
-/* Checks that opening the store will not create a database in place of a lost one. */
-static int refuse_lost_database(const struct ph_layers *layers, struct ph_error *err)
-{
-    const struct ph_config *config = layers->config;
-    PH_TRY(config->is_side_store ? PH_OK : ph_layers_refuse_partial_store(config, err));
-    return has_data(config, "posthouse.db")
-               ? PH_OK
-               : ph_store_record_check(layers->record, NULL, config->root->data_dir, err);
-}
-
 static int open_sqlite(struct ph_layers *layers, struct ph_error *err)
 {
     static const unsigned page_bytes[] = {
@@ -192,8 +103,7 @@ static int open_sqlite(struct ph_layers *layers, struct ph_error *err)
         .log = layers->log,
     };
     struct ph_db_key_row key_row = {0};
-    int result = refuse_unfinished_restore(layers->config, err);
-    result = result == PH_OK ? refuse_lost_database(layers, err) : result;
+    int result = ph_layers_check_files(layers, err);
     /* An unusable key must not create a store. For an existing one, the error names the key that it needs. */
     const bool lacks_key =
         result == PH_OK && ph_app_encryption_prepare(layers->config, &key_row, NULL) != PH_OK;
