@@ -5,6 +5,7 @@
 #include "account/account_state.h"
 #include "account/accounts-private.h"
 #include "db/evidence.h"
+#include "store/account/domain.h"
 
 void ph_accounts_require_set_up(struct ph_accounts *accounts)
 {
@@ -31,7 +32,7 @@ static int is_set_up(struct ph_accounts *accounts, struct ph_error *err)
         ph_account_state_is_used(accounts->states, PH_RULE_RELAY)) {
         return 1;
     }
-    const int found = ph_domain_list(accounts, stop_at_first, NULL, err);
+    const int found = ph_store_domain_any(accounts->db, err);
     return found == 0 && accounts->is_shared_with_james
                ? ph_user_list(accounts, PH_BYTES(""), stop_at_first, NULL, err)
                : found;

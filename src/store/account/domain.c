@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/domain.h"
 
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "store/account/user.h"
 
@@ -9,6 +10,16 @@ int ph_store_domain_check(struct ph_db *db, struct ph_bytes domain, struct ph_er
     struct ph_rows *rows;
     int result = ph_db_query(db, &rows, err, PH_STMT_DOMAIN_GET, ph_text(domain));
     return result == PH_OK ? ph_store_rows_check(&rows, "domain", domain, err) : result;
+}
+
+int ph_store_domain_any(struct ph_db *db, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    struct ph_store_names names;
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_db_query(db, &rows, err, PH_STMT_DOMAIN_PAGE, ph_text(PH_BYTES("")), ph_i64(1)));
+    PH_TRY(ph_store_names_take(&rows, &arena, "domains", &names, err));
+    return names.count > 0 ? 1 : 0;
 }
 
 int ph_store_domain_page(struct ph_db *db, struct ph_bytes after, struct ph_arena *arena,

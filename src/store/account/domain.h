@@ -9,6 +9,8 @@
 
 /* PH_OK or PH_ENOTFOUND. */
 int ph_store_domain_check(struct ph_db *db, struct ph_bytes domain, struct ph_error *err) PH_MUST_USE;
+/* Returns 1 if there is any domain, 0 or an error. It reads one row. */
+int ph_store_domain_any(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 /* The page of names behind AFTER (empty: the first), in order. */
 int ph_store_domain_page(struct ph_db *db, struct ph_bytes after, struct ph_arena *arena,
                          struct ph_store_names *out_names, struct ph_error *err) PH_MUST_USE;
