@@ -57,6 +57,7 @@ struct ph_db_engine {
     int64_t (*clock_offset_us)(struct ph_db *db); /* of the engine's clock from this machine's; NULL: 0 */
     /* Finds the last sign of use up to UNTIL_MS, or 0. NULL: the engine has a clock of its own. */
     int (*last_activity)(struct ph_db *db, int64_t until_ms, int64_t *out_ms, struct ph_error *err);
+    int (*check_source)(struct ph_db *db, struct ph_error *err); /* evidence.h; NULL: nothing to check */
     size_t (*datacenters)(struct ph_db *db, uint32_t *out_ids, size_t max);      /* NULL: local */
     void (*measure)(struct ph_db *db);                                           /* NULL: nobody is asked */
     int (*skip_numbers)(struct ph_db *db, uint64_t age_s, struct ph_error *err); /* restored.h */

@@ -445,6 +445,11 @@ int ph_db_grace_seconds(struct ph_db *db, uint64_t *out_seconds, struct ph_error
     return db->engine->grace_seconds(db, out_seconds, err);
 }
 
+int ph_db_check_source(struct ph_db *db, struct ph_error *err)
+{
+    return db->engine->check_source == NULL ? PH_OK : db->engine->check_source(db, err);
+}
+
 int ph_db_skip_numbers(struct ph_db *db, uint64_t age_s, struct ph_error *err)
 {
     return db->engine->skip_numbers(db, age_s, err);

@@ -52,6 +52,7 @@ sources = files(
   'sqlite/mapped_read.c',
   'sqlite/open.c',
   'sqlite/open_files.c',
+  'sqlite/overwrite_watch.c',
   'sqlite/page_cache.c',
   'sqlite/page_layout.c',
   'sqlite/reader.c',

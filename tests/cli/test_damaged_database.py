@@ -84,6 +84,8 @@ def test_damage_is_a_problem_until_a_check_passes(server, tmp_path):
     for _ in range(2):
         server.cli("backup", tmp_path / "backups", "--keep", "1", check=False)
     assert len(list((tmp_path / "backups/generations").iterdir())) == 2
+    for words in (["backup", tmp_path / "backups", "--keep", "1", "--prune"], ["deleted", "purge", "--days", "1"]):
+        assert b"the database is damaged" in server.cli(*words, check=False).stderr
     server.cli("check")
     assert "database-damaged" not in problems(server)
     server.restart()
@@ -143,3 +145,16 @@ def test_a_read_error_ends_no_process(server, tmp_path):
         result = server.cli("restore", tmp_path / "backups", "--force", "--keep-newer-mail", check=False)
         assert result.returncode == 65 and b"posthouse.db cannot be read at byte" in result.stderr, result.stderr
         assert export(server, tmp_path / "restored")[1] == 4
+
+
+@pytest.mark.peer
+def test_a_read_error_in_the_history_does_not_fail_a_backup(server, tmp_path):
+    with BadBlockDisk(server.data_dir) as disk:
+        server.prefix = disk.prefix
+        fill(server)
+        [day] = (disk.path / "history").iterdir()
+        day.write_bytes(day.read_bytes() * 100)
+        disk.break_block(day, 0)
+        for _ in range(2):
+            assert f"history/{day.name}".encode() in server.cli("backup", tmp_path / "backups", "--keep", "1").stderr
+        server.cli("backup", tmp_path / "backups", "--verify")

@@ -3,9 +3,11 @@
 
 import contextlib
 import json
+import os
 import poplib
 import shutil
 import smtplib
+import sqlite3
 
 import pytest
 
@@ -230,6 +232,60 @@ def test_writes_are_refused_while_an_open_file_is_away(online):
     assert_reported(online, "store-files", "posthouse.db-wal")
     assert send(online) == 451
     assert messages(online.restart()) == 2
+
+
+def doubt(server):
+    """Unlike the job, this operation checks the database's files immediately."""
+    with server.admin() as admin:
+        return admin.ask("backup state", {})["result"].get("doubt")
+
+
+def test_ordinary_use_does_not_look_like_an_overwrite(online):
+    database = online.data_dir / "posthouse.db"
+
+    def by_another_program(sql):
+        with contextlib.closing(sqlite3.connect(database, isolation_level=None)) as db:
+            db.execute(sql).fetchall()
+
+    online.add_alice()
+    for action in (
+        lambda: online.cli("backup", online.directory / "backup"),
+        lambda: online.cli("erase"),
+        lambda: by_another_program("UPDATE segments SET size = size"),
+        lambda: by_another_program("PRAGMA wal_checkpoint"),
+        lambda: by_another_program("PRAGMA wal_checkpoint(TRUNCATE)"),
+    ):
+        assert send(online) == 250
+        action()
+        for path in online.data_dir.glob("posthouse.db*"):
+            os.utime(path)
+            path.chmod(0o640)
+        assert doubt(online) is None
+    assert messages(online.restart()) == 5
+
+
+@pytest.mark.parametrize("is_emptied", [False, True])
+@pytest.mark.parametrize("name", ["posthouse.db", "posthouse.db-wal"])
+def test_an_overwritten_file_is_not_made_worse(online, name, is_emptied):
+    def contents():
+        return [(online.data_dir / one).read_bytes() for one in ("posthouse.db", "posthouse.db-wal")]
+
+    assert send(online.add_alice()) == 250
+    older = b"" if is_emptied else (online.data_dir / name).read_bytes()
+    if name == "posthouse.db":
+        online.cli("erase")  # for its checkpoint
+    assert send(online) == 250
+    (online.data_dir / name).write_bytes(older)
+    assert send(online) != 550
+    assert_reported(online, "store-files", f"{name} ")
+    found = contents()
+    assert found[1] or name.endswith("-wal")
+    assert 400 <= send(online) < 500
+    for command in (["erase"], ["backup", online.directory / "backup"]):
+        online.cli(*command, check=False)
+    online.stop()
+    assert contents() == found
+    assert (online.data_dir / "database-damaged").exists()
 
 
 def test_a_second_copy_overwrites_the_log_of_the_first(online):

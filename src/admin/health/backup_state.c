@@ -115,6 +115,9 @@ json_t *ph_backup_state_result(const struct ph_backup_counts *counts, const json
     if (counts->not_pruned[0] != '\0') {
         json_object_set_new(result, "not_pruned", ph_op_string(ph_bytes_str(counts->not_pruned)));
     }
+    if (counts->unreadable[0] != '\0') {
+        json_object_set_new(result, "unreadable", ph_op_string(ph_bytes_str(counts->unreadable)));
+    }
     add_findings(result, counts);
     return result;
 }
@@ -204,7 +207,7 @@ void ph_backup_state_doubt(struct ph_db *db)
 static int read_doubts(struct ph_db *db, json_t *state, struct ph_error *err)
 {
     struct ph_error doubt = {0};
-    if (ph_evidence_check(ph_db_evidence(db), &doubt) != PH_OK) {
+    if (ph_db_check_source(db, &doubt) != PH_OK || ph_evidence_check(ph_db_evidence(db), &doubt) != PH_OK) {
         json_object_set_new(state, "doubt", ph_op_string(ph_bytes_str(doubt.text)));
     }
     return read_went_back(db, state, err);

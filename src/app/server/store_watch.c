@@ -99,6 +99,7 @@ int ph_store_watch_start(struct ph_server *server, struct ph_error *err)
         return PH_OK;
     }
     record_store(server);
+    PH_TRY(ph_sqlite_watch_open_files(server->layers.db, err));
     server->store_watch.job = ph_periodic_new(&(struct ph_periodic_options){.name = "store-files",
                                                                             .interval_ms = INTERVAL_MS,
                                                                             .run = run,

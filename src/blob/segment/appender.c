@@ -92,6 +92,7 @@ int ph_appender_adopt(struct ph_appender *appender, uint32_t number, uint64_t en
     struct ph_segment_file *file = NULL;
     int result = ph_segment_hold(appender->options.files, number, &file, err);
     if (result == PH_OK) {
+        ph_segment_note_end(appender->options.files, file, end);
         append_segment(appender, file, end);
     }
     return result;
@@ -133,6 +134,9 @@ static int make_next(struct ph_appender *a, struct ph_error *err)
     int result = ph_appender_make_segment(a, PH_SEGMENT_ACTIVE, &number, err);
     if (result == PH_OK) {
         result = ph_segment_hold(a->options.files, number, &file, err);
+    }
+    if (result == PH_OK) {
+        ph_segment_note_end(a->options.files, file, PH_SEGMENT_HEADER_BYTES);
     }
     pthread_mutex_lock(&a->lock);
     if (result == PH_OK) {

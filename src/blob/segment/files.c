@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
@@ -25,8 +26,9 @@ struct ph_segment_files {
     int directory_fd;
     struct ph_file_ops ops;
     unsigned open_max;
-    pthread_mutex_t lock; /* of what follows, and of the fields of the files that are ours */
-    struct ph_map open;   /* by number, which is its own hash */
+    _Atomic uint32_t overwritten; /* the number of a segment that has lost what was written to it; 0: none */
+    pthread_mutex_t lock;         /* of what follows, and of the fields of the files that are ours */
+    struct ph_map open;           /* by number, which is its own hash */
     uint64_t uses;
 };
 
@@ -196,15 +198,101 @@ int ph_segment_create(struct ph_segment_files *files, uint32_t number, uint64_t 
     return result;
 }
 
-int ph_segment_check_path(const struct ph_segment_files *files, const struct ph_segment_file *file,
-                          struct ph_error *err)
+/* ---- Changes by other programs ---- */
+
+static int check_not_overwritten(const struct ph_segment_files *files, int class, struct ph_error *err)
+{
+    const uint32_t number = files->overwritten;
+    return number == 0 ? PH_OK
+                       : ph_fail(err, class, "%.160s/%08u.seg is open, but was truncated or overwritten",
+                                 files->directory, number);
+}
+
+/* Drops the samples that a write replaces. The place of a failed write is used again. */
+static void drop_samples(struct ph_segment_files *files, struct ph_segment_file *file, uint64_t offset,
+                         uint64_t len)
+{
+    pthread_mutex_lock(&files->lock);
+    for (unsigned i = 0; i < PH_SAMPLE_COUNT; i++) {
+        struct ph_segment_sample *sample = &file->samples[i];
+        if (sample->offset < offset + len && offset < sample->offset + sample->len) {
+            sample->len = 0;
+        }
+    }
+    pthread_mutex_unlock(&files->lock);
+}
+
+/* Keeps the start of BYTES, which FILE now has at OFFSET. Zeros prove nothing, because a hole has them too. */
+static void add_sample(struct ph_segment_files *files, struct ph_segment_file *file, uint64_t offset,
+                       struct ph_bytes bytes)
+{
+    struct ph_segment_sample sample = {.offset = offset};
+    static const uint8_t zeros[sizeof sample.bytes];
+    sample.len = bytes.len < sizeof sample.bytes ? bytes.len : sizeof sample.bytes;
+    memcpy(sample.bytes, bytes.ptr, sample.len);
+    if (memcmp(sample.bytes, zeros, sizeof zeros) != 0) {
+        pthread_mutex_lock(&files->lock);
+        file->samples[PH_SAMPLE_LAST] = sample;
+        if (file->samples[PH_SAMPLE_FIRST].len == 0) {
+            file->samples[PH_SAMPLE_FIRST] = sample;
+        }
+        pthread_mutex_unlock(&files->lock);
+    }
+}
+
+/* A read error or a few changed bytes are damage, which concerns one record only. */
+static bool is_lost(struct ph_segment_file *file, const struct ph_segment_sample *sample)
+{
+    uint8_t found[sizeof sample->bytes] = {0};
+    size_t len = 0;
+    int balance = 0;
+    if (ph_segment_read_some(file, sample->offset, found, sample->len, &len, NULL) != PH_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < sample->len; i++) {
+        balance += sample->bytes[i] == 0 ? 0 : found[i] == sample->bytes[i] ? 1 : -1;
+    }
+    return balance < 0;
+}
+
+/* Writes after a truncation leave a hole, which includes the last sample that was checked or the one after it. */
+static void check_samples(struct ph_segment_files *files, struct ph_segment_file *file)
+{
+    struct ph_segment_sample *samples = file->samples;
+    pthread_mutex_lock(&files->lock); /* no write may replace a sample while it is read */
+    for (unsigned i = 0; i < PH_SAMPLE_COUNT; i++) {
+        if (is_lost(file, &samples[i])) {
+            files->overwritten = file->number;
+        }
+    }
+    if (samples[PH_SAMPLE_LAST].len > 0) {
+        samples[PH_SAMPLE_CHECKED] = samples[PH_SAMPLE_LAST];
+    }
+    samples[PH_SAMPLE_FIRST].len = 0;
+    samples[PH_SAMPLE_LAST].len = 0;
+    pthread_mutex_unlock(&files->lock);
+}
+
+void ph_segment_note_end(struct ph_segment_files *files, struct ph_segment_file *file, uint64_t end)
+{
+    uint8_t bytes[sizeof file->samples[0].bytes];
+    const size_t len = end < sizeof bytes ? (size_t)end : sizeof bytes;
+    if (ph_segment_read(file, end - len, bytes, len, NULL) == PH_OK) {
+        add_sample(files, file, end - len, ph_bytes_of(bytes, len));
+        check_samples(files, file); /* makes it the checked sample */
+    }
+}
+
+int ph_segment_check_path(struct ph_segment_files *files, struct ph_segment_file *file, struct ph_error *err)
 {
     char name[NAME_MAX_BYTES] = "";
     struct stat opened;
     PH_LOCAL_BUF(path, SIZE_MAX);
     if (file != NULL) {
         format_name(file->number, name);
+        check_samples(files, file);
     }
+    PH_TRY(check_not_overwritten(files, PH_ECONFLICT, err));
     ph_buf_printf(&path, "%s/%s", files->directory, name);
     return fstat(file != NULL ? file->fd : files->directory_fd, &opened) == 0
                ? ph_open_file_check(ph_buf_cstr(&path), &opened, err)
@@ -417,6 +505,12 @@ int ph_segment_read(struct ph_segment_file *file, uint64_t offset, void *out, si
 int ph_segment_write(struct ph_segment_files *files, struct ph_segment_file *file, struct iovec *parts,
                      int count, uint64_t offset, struct ph_error *err)
 {
+    PH_TRY(check_not_overwritten(files, PH_EUNAVAILABLE, err));
+    uint64_t len = 0;
+    for (int i = 0; i < count; i++) {
+        len += parts[i].iov_len;
+    }
+    drop_samples(files, file, offset, len);
     while (count > 0) {
         if (parts->iov_len == 0) {
             parts++;
@@ -430,6 +524,9 @@ int ph_segment_write(struct ph_segment_files *files, struct ph_segment_file *fil
         if (written <= 0) {
             return fail_file(err, written == 0 ? ENOSPC : errno, "write", file->number);
         }
+        add_sample(files, file, offset,
+                   ph_bytes_of(parts->iov_base,
+                               (size_t)written < parts->iov_len ? (size_t)written : parts->iov_len));
         offset += (uint64_t)written;
         for (size_t left = (size_t)written; left > 0;) {
             size_t step = left < parts->iov_len ? left : parts->iov_len;

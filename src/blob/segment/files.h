@@ -5,7 +5,7 @@
  * A file is used between hold and release; in between it stays readable also where it was removed. Descriptors stay
  * open behind a release, up to a number of them; the one used longest ago is closed for another.
  *
- * Threads: any. Every call may block on the disk, but none holds a lock while it does, except for opening.
+ * Threads: any. Every call may block on the disk, but none holds a lock while it does, except for opening and checking.
  */
 #ifndef PH_BLOB_SEGMENT_FILES_H
 #define PH_BLOB_SEGMENT_FILES_H
@@ -27,6 +27,16 @@ extern const struct ph_file_ops ph_file_ops_system;
 
 struct ph_segment_files;
 
+/* A few bytes that a file is known to hold. */
+struct ph_segment_sample {
+    uint64_t offset;
+    size_t len; /* 0: none */
+    uint8_t bytes[32];
+};
+
+/* The last write before the previous check of a file, and the first and last ones since. */
+enum { PH_SAMPLE_CHECKED, PH_SAMPLE_FIRST, PH_SAMPLE_LAST, PH_SAMPLE_COUNT };
+
 struct ph_segment_file {
     struct ph_map_node node; /* private to files.c */
     uint32_t number;
@@ -35,6 +45,7 @@ struct ph_segment_file {
     unsigned holders;
     bool is_removed;
     uint64_t used_at;
+    struct ph_segment_sample samples[PH_SAMPLE_COUNT];
 };
 
 enum { PH_SEGMENT_FILES_OPEN_MAX = 256 };
@@ -61,9 +72,12 @@ int ph_segment_remove(struct ph_segment_files *files, uint32_t number, struct ph
 /* The next hold opens the name anew: another file may have it by now. */
 void ph_segment_forget(struct ph_segment_files *files, uint32_t number);
 
-/* Compares the held FILE, or the directory if it is NULL, with its path. Fails like ph_open_file_check. */
-int ph_segment_check_path(const struct ph_segment_files *files, const struct ph_segment_file *file,
+/* Compares the held FILE, or the directory if it is NULL, with its path, and FILE with what was written to it. Fails like
+ * ph_open_file_check. Once a file was found truncated or overwritten, every check and every write fails. */
+int ph_segment_check_path(struct ph_segment_files *files, struct ph_segment_file *file,
                           struct ph_error *err) PH_MUST_USE;
+/* Makes that check cover the content before END, where writing is about to continue. */
+void ph_segment_note_end(struct ph_segment_files *files, struct ph_segment_file *file, uint64_t end);
 
 /* PH_ENOTFOUND: no such file. */
 int ph_segment_hold(struct ph_segment_files *files, uint32_t number, struct ph_segment_file **out_file,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Detects that a segment which is being written was removed or replaced. away.c covers the others. Threads: any. Blocking: yes. */
+/* Detects that a segment which is being written was removed, replaced or overwritten. away.c covers the others. Threads: any. Blocking: yes. */
 #ifndef PH_BLOB_SEGMENT_OPEN_FILES_H
 #define PH_BLOB_SEGMENT_OPEN_FILES_H
 

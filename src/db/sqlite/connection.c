@@ -62,10 +62,22 @@ int ph_sqlite_fail(struct ph_sqlite_connection *connection, struct ph_error *err
     errnum = code == SQLITE_CORRUPT ? left_errno : errnum;
     struct ph_error found = {0};
     err = err != NULL ? err : &found;
+    const int extended = sqlite3_extended_errcode(connection->handle);
+    const bool is_damage = class == PH_ECORRUPT || extended == SQLITE_IOERR_READ;
+    const bool is_short = extended == SQLITE_IOERR_SHORT_READ;
+    if (is_short) {
+        message = "the database or its write-ahead log is truncated";
+        is_of_system = false;
+    }
+    if (connection->store_path != NULL && (is_damage || is_short)) {
+        (void)(is_of_system ? ph_fail_errno(err, class, errnum, "%s", message)
+                            : ph_fail(err, class, "%s", message));
+        return ph_fail(err, class, "cannot read %.90s: %s: run `posthouse attention` and `posthouse check`",
+                       connection->store_path, err->text);
+    }
     const int result = is_of_system ? ph_fail_errno(err, class, errnum, "%s: %s", what, message)
                                     : ph_fail(err, class, "%s: %s", what, message);
-    if (connection->db != NULL &&
-        (class == PH_ECORRUPT || sqlite3_extended_errcode(connection->handle) == SQLITE_IOERR_READ)) {
+    if (connection->db != NULL && is_damage) {
         ph_sqlite_damage_note(connection->db, err->text);
     }
     return result;

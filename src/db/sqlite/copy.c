@@ -21,6 +21,7 @@ enum { OPEN_FLAGS = SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE };
 
 struct ph_sqlite_snapshot {
     struct ph_sqlite_connection connection;
+    char *store_path; /* NULL for a copy */
     uint64_t page_bytes;
     uint64_t pages;
 };
@@ -49,6 +50,8 @@ static int open_snapshot(const char *name, int flags, const char *vfs,
     struct ph_sqlite_snapshot *snapshot = ph_zalloc(sizeof *snapshot);
     struct ph_sqlite_connection *connection = &snapshot->connection;
     int result = PH_OK;
+    snapshot->store_path = vfs != NULL ? ph_strdup(name) : NULL;
+    connection->store_path = snapshot->store_path;
     errno = 0;
     if (sqlite3_open_v2(name, &connection->handle, flags | SQLITE_OPEN_READONLY | OPEN_FLAGS, vfs) !=
         SQLITE_OK) {
@@ -95,6 +98,7 @@ void ph_sqlite_snapshot_close(struct ph_sqlite_snapshot **snapshot)
 {
     if (*snapshot != NULL) {
         ph_sqlite_disconnect(&(*snapshot)->connection);
+        free((*snapshot)->store_path);
         free(*snapshot);
         *snapshot = NULL;
     }
@@ -140,7 +144,8 @@ static int sync_file(const char *path, struct ph_error *err)
 int ph_sqlite_snapshot_save(struct ph_sqlite_snapshot *snapshot, const char *path, uint64_t bytes_per_second,
                             struct ph_error *err)
 {
-    struct ph_sqlite_connection target = {0};
+    struct ph_sqlite_connection target = {.store_path =
+                                              snapshot->store_path}; /* it gets the source's read errors */
     errno = 0;
     int result =
         sqlite3_open_v2(path, &target.handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | OPEN_FLAGS,

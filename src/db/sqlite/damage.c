@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/local.h"
 #include "db/evidence.h"
 #include "db/sqlite/engine.h"
 
@@ -35,12 +34,6 @@ static void write_file(const char *path, const char *text)
         (void)fsync(fd);
         close(fd);
     }
-}
-
-int ph_sqlite_damage_check(const char *directory, struct ph_error *err)
-{
-    PH_LOCAL_ARENA(arena);
-    return read_file(ph_arena_printf(&arena, "%s/" PH_DAMAGE_FILE, directory), err);
 }
 
 void ph_sqlite_damage_load(struct ph_sqlite *engine)

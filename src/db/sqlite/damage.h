@@ -8,8 +8,6 @@
 #ifndef PH_DB_SQLITE_DAMAGE_H
 #define PH_DB_SQLITE_DAMAGE_H
 
-#include "base/error.h"
-
 #define PH_DAMAGE_FILE "database-damaged"
 
 struct ph_db;
@@ -20,7 +18,5 @@ void ph_sqlite_damage_note(struct ph_db *db, const char *text);
 unsigned ph_sqlite_damage_mark(struct ph_db *db);
 /* Ends the record after a complete check, unless damage was noted since MARK. */
 void ph_sqlite_damage_clear(struct ph_db *db, unsigned mark);
-/* Returns PH_EUNAVAILABLE if the store in DIRECTORY has the record. Another process may have the store open. */
-int ph_sqlite_damage_check(const char *directory, struct ph_error *err) PH_MUST_USE;
 
 #endif

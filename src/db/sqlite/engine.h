@@ -27,8 +27,9 @@ enum ph_sqlite_kept { PH_SQLITE_BEGIN, PH_SQLITE_BEGIN_READS, PH_SQLITE_COMMIT, 
 
 struct ph_sqlite_connection {
     sqlite3 *handle;
-    bool keeps_wal;   /* closing leaves a write-ahead log; set if one existed when it connected */
-    struct ph_db *db; /* which records the damage that this connection meets; may be NULL */
+    bool keeps_wal;         /* closing leaves a write-ahead log; set if one existed when it connected */
+    struct ph_db *db;       /* which records the damage that this connection meets; may be NULL */
+    const char *store_path; /* without DB: the store's database, which a read error names; may be NULL */
     sqlite3_stmt *stmts[PH_STMT_COUNT + 1]; /* prepared when first used */
     sqlite3_stmt *kept[PH_SQLITE_KEPT_COUNT];
     uint8_t uuids[PH_SQLITE_PARAMS_MAX][PH_UUID_BYTES]; /* of the statement that is bound */
@@ -238,6 +239,7 @@ struct ph_sqlite {
     const char *wal_path;
     struct stat opened; /* the two files at those paths */
     struct stat opened_wal;
+    struct ph_overwrite_watch *watch; /* of their content */
     int lock_fd;
     bool is_encrypted;
     struct ph_sqlite_damage damage;
@@ -246,8 +248,9 @@ struct ph_sqlite {
     struct ph_sqlite_checkpointer checkpointer;
 };
 
-/* open_files.c. Notes which files the writer has opened. */
+/* open_files.c. Notes which files the writer has opened, and creates the watch. */
 int ph_sqlite_note_open_files(struct ph_sqlite *engine, struct ph_error *err) PH_MUST_USE;
+int ph_sqlite_check_source(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 
 /* last_activity.c */
 int ph_sqlite_last_activity(struct ph_db *db, int64_t until_ms, int64_t *out_ms, struct ph_error *err);

@@ -3,7 +3,9 @@
 #include "db/erase.h"
 
 #include "base/local.h"
+#include "db/sqlite/guard_vfs.h"
 #include "db/sqlite/log_file.h"
+#include "db/sqlite/overwrite_watch.h"
 #include "db/sqlite/wipe.h"
 #include "db/statement_ids.h"
 
@@ -43,6 +45,11 @@ static void take_step(struct ph_plan *plan, struct ph_plan_hook *hook, int plan_
     (void)plan_result;
     struct run *run = (struct run *)hook;
     struct ph_sqlite_writer *writer = run->writer;
+    struct ph_overwrite_watch *watch = ((struct ph_sqlite *)writer->db)->watch;
+    run->result = ph_overwrite_watch_begin(watch, run->err);
+    if (run->result != PH_OK) {
+        return;
+    }
     ph_log_file_watch(writer->connection.handle, writer->checkpointer->frame_bytes, ph_page_wipe_note_write,
                       run->wipe);
     run->result = ph_page_wipe_step(run->wipe, run->budget_bytes, &run->step, run->err);
@@ -53,6 +60,7 @@ static void take_step(struct ph_plan *plan, struct ph_plan_hook *hook, int plan_
         }
         ph_loan_end(&loan);
     }
+    ph_overwrite_watch_end(watch);
     writer->log_frames = run->step.is_blocked ? writer->log_frames : 0;
 }
 
@@ -94,6 +102,7 @@ int ph_sqlite_wipe(struct ph_db *db, const struct ph_erase_pace *pace, uint64_t 
     if (result != PH_OK) {
         return result;
     }
+    ph_guard_vfs_watch(helper.handle, engine->watch);
     struct run run = {.writer = &engine->writer,
                       .wipe = ph_page_wipe_new(&engine->writer.connection),
                       .budget_bytes = pace->step_bytes,

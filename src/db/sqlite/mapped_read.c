@@ -3,13 +3,60 @@
 #include "db/sqlite/mapped_read.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <sys/uio.h>
+#include <sysexits.h>
+#include <unistd.h>
 
 static _Thread_local sigjmp_buf *volatile reading;
 static struct sigaction previous;
+
+/* The open WAL indexes, for the handler. The sandbox hides /proc/self/maps. */
+enum { INDEXES_MAX = 16, REGIONS_MAX = 256 };
+static struct index_file {
+    atomic_int key; /* the descriptor plus one; 0: unused */
+    char path[256];
+    atomic_size_t region_bytes;
+    atomic_uintptr_t regions[REGIONS_MAX];
+} indexes[INDEXES_MAX];
+
+static struct index_file *find_index(int fd)
+{
+    for (size_t i = 0; i < INDEXES_MAX; i++) {
+        if (indexes[i].key == fd + 1) {
+            return &indexes[i];
+        }
+    }
+    return NULL;
+}
+
+/* SQLite uses an index in place, so it cannot continue after a fault. The next start builds a new one from the log. */
+static void exit_if_in_index(struct index_file *index, uintptr_t address)
+{
+    static atomic_flag is_exiting = ATOMIC_FLAG_INIT;
+    static char before[] = "posthouse: ";
+    static char after[] = " was truncated or is unreadable, so this process ends: start it again\n";
+    for (size_t i = 0; i < REGIONS_MAX; i++) {
+        if (index->regions[i] != 0 && address - index->regions[i] < index->region_bytes) {
+            while (atomic_flag_test_and_set(&is_exiting)) {
+                (void)poll(NULL, 0, -1); /* another thread prints the line */
+            }
+            const struct iovec parts[] = {
+                {before, sizeof before - 1}, {index->path, strlen(index->path)}, {after, sizeof after - 1}};
+            (void)!writev(STDERR_FILENO, parts, sizeof parts / sizeof parts[0]);
+            _exit(EX_IOERR);
+        }
+    }
+}
 
 static void on_bus_error(int number, siginfo_t *info, void *context)
 {
@@ -18,10 +65,41 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
     if (is_fault && reading != NULL) {
         siglongjmp(*reading, 1);
     }
+    for (size_t i = 0; is_fault && i < INDEXES_MAX; i++) {
+        exit_if_in_index(&indexes[i], (uintptr_t)info->si_addr);
+    }
     (void)sigaction(number, &previous, NULL); /* a fault repeats after the return */
     if (!is_fault) {
         (void)raise(number);
     }
+}
+
+static int open_file(const char *path, int flags, int mode)
+{
+    const int fd = open(path, flags, mode);
+    const size_t len = strlen(path);
+    for (size_t i = 0; fd >= 0 && len > 4 && strcmp(path + len - 4, "-shm") == 0 && i < INDEXES_MAX; i++) {
+        struct index_file *index = &indexes[i];
+        int unused = 0;
+        if (atomic_compare_exchange_strong(&index->key, &unused, fd + 1)) {
+            (void)snprintf(index->path, sizeof index->path, "%s",
+                           path + (len < sizeof index->path ? 0 : len + 1 - sizeof index->path));
+            break;
+        }
+    }
+    return fd;
+}
+
+static int close_file(int fd)
+{
+    struct index_file *index = find_index(fd);
+    if (index != NULL) {
+        for (size_t i = 0; i < REGIONS_MAX; i++) {
+            index->regions[i] = 0;
+        }
+        index->key = 0;
+    }
+    return close(fd);
 }
 
 /* Only a WAL index is mapped for writing. */
@@ -30,6 +108,11 @@ static void *map_file(void *address, size_t size, int protection, int flags, int
     void *mapping = mmap(address, size, protection, flags, fd, offset);
     if (mapping != MAP_FAILED && (protection & PROT_WRITE) != 0) {
         (void)mlock(mapping, size);
+        struct index_file *index = find_index(fd);
+        if (index != NULL && (size_t)offset / size < REGIONS_MAX) {
+            index->region_bytes = size;
+            index->regions[(size_t)offset / size] = (uintptr_t)mapping;
+        }
     }
     return mapping;
 }
@@ -40,6 +123,8 @@ void ph_mapped_read_install(void)
     const struct sigaction action = {.sa_sigaction = on_bus_error, .sa_flags = SA_SIGINFO | SA_NODEFER};
     (void)sigaction(SIGBUS, &action, &previous);
     sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
+    (void)vfs->xSetSystemCall(vfs, "open", (sqlite3_syscall_ptr)open_file);
+    (void)vfs->xSetSystemCall(vfs, "close", (sqlite3_syscall_ptr)close_file);
     (void)vfs->xSetSystemCall(vfs, "mmap", (sqlite3_syscall_ptr)map_file);
 }
 

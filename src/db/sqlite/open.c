@@ -13,6 +13,8 @@
 #include "db/evidence.h"
 #include "db/sqlite/damage.h"
 #include "db/sqlite/engine.h"
+#include "db/sqlite/guard_vfs.h"
+#include "db/sqlite/overwrite_watch.h"
 #include "db/sqlite/page_cache.h"
 
 enum { DEFAULT_PAGE_BYTES = 2048 };
@@ -163,10 +165,17 @@ static void close_engine(struct ph_db *db)
     ph_sqlite_writer_stop(&engine->writer);
     ph_sqlite_checkpointer_stop(&engine->checkpointer);
     ph_sqlite_readers_fini(&engine->readers);
+    if (engine->watch != NULL) {
+        sqlite3 *writer = engine->writer.connection.handle;
+        const int is_overwritten = ph_overwrite_watch_check(engine->watch, NULL) != PH_OK;
+        (void)sqlite3_db_config(writer, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, is_overwritten, NULL);
+        ph_guard_vfs_watch(writer, NULL);
+    }
     /* The last connection moves the log into the file, and empties or removes it. */
     if (engine->writer.connection.handle != NULL) {
         ph_sqlite_disconnect(&engine->writer.connection);
     }
+    ph_overwrite_watch_free(&engine->watch);
     ph_reserve_close(&db->reserve);
     if (engine->lock_fd >= 0) {
         close(engine->lock_fd);
@@ -199,6 +208,7 @@ static const struct ph_db_engine functions = {
     .wipe = ph_sqlite_wipe,
     .skip_numbers = ph_sqlite_skip_numbers,
     .last_activity = ph_sqlite_last_activity,
+    .check_source = ph_sqlite_check_source,
     .lock_out = ph_sqlite_lock_out,
     .key_row_get = ph_sqlite_key_row_get,
     .key_row_replace = ph_sqlite_key_row_replace,
@@ -236,6 +246,7 @@ static int start(struct ph_sqlite *engine, const struct ph_sqlite_options *optio
                                               options->clock, options->log, err);
     }
     if (result == PH_OK) {
+        ph_guard_vfs_watch(engine->checkpointer.connection.handle, engine->watch);
         engine->writer.connection.db = &engine->db;
         result = ph_sqlite_writer_start(&engine->writer, err);
     }

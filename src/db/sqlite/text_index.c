@@ -17,6 +17,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "db/sqlite/engine.h"
+#include "db/sqlite/guard_vfs.h"
 #include "db/sqlite/wipe.h"
 
 enum { READERS_KEPT = 8, SCHEMA = 4 }; /* SCHEMA also changes when text is extracted differently */
@@ -189,6 +190,7 @@ int ph_text_entries_open(const char *path, const struct ph_cipher *cipher,
     entries->path = ph_bytes_dup(ph_bytes_str(path));
     entries->cipher = cipher;
     pthread_mutex_init(&entries->lock, NULL);
+    (void)ph_guard_vfs(); /* for its SIGBUS handler, which a Cassandra node has not installed yet */
     int result = open_writer(entries, err);
     *out_was_damaged = result == PH_ECORRUPT;
     if (*out_was_damaged) {

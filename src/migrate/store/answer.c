@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Answers the requests of a migration (migrate/store/migration-private.h) from an open store. */
 #include "base/local.h"
+#include "db/evidence.h"
 #include "db/separator.h"
 #include "mailbox/deleter/deleter.h"
 #include "mailbox/tree/catalog.h"
@@ -303,6 +304,7 @@ int ph_migration_answer(const struct ph_migration_store *store, struct ph_bytes 
         return ph_fail(err, PH_EINVALID, "unknown request %lld: upgrade the older of the two programs",
                        (long long)kind);
     }
+    PH_TRY(ph_db_check_source(store->db, err));
     if (out.has_overflowed) {
         return ph_fail(err, PH_ELIMIT, "the response does not fit in memory");
     }

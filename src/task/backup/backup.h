@@ -42,6 +42,9 @@ enum { PH_BACKUP_SUSPECTS_MAX = 512, PH_BACKUP_DAMAGE_NAMED_MAX = 10000, PH_BACK
 #define PH_BACKUP_WENT_BACK \
     "the store went back to a state before backup %s, and needs `posthouse schema restored`"
 #define PH_BACKUP_GONE "the previous backup, %s, is no longer in the backup directory"
+/* A format that takes the name of a history file. */
+#define PH_BACKUP_UNREADABLE \
+    "%s in data_dir has a read error, so the backup lacks a part of that history: check the disk"
 
 /* What the store knows of its earlier backups. Without it, all members are zero, and nothing is compared. */
 struct ph_backup_past {
@@ -94,6 +97,7 @@ struct ph_backup_counts {
     size_t suspect_count;
     bool is_made;         /* the generation has its name */
     bool has_rotted;      /* pruning found a damaged file in a generation that stays */
+    char unreadable[64];  /* the first history file that was saved without its bad blocks; else empty */
     char not_pruned[256]; /* why old generations were kept although the backup succeeded; else empty */
     char newer
         [PH_BACKUP_NAME_BYTES]; /* a generation that is newer than the store, which went back; else empty */

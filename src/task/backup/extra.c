@@ -30,13 +30,15 @@ static json_t *add(const struct addition *a, const char *path, const char *as,
     return ph_backup_manifest_add(a->manifest, path, as, file);
 }
 
-static int copy_day(const struct addition *a, const char *source, struct ph_backup_file *out_file)
+static int copy_day(const struct addition *a, const char *source, bool skips_bad_blocks,
+                    struct ph_backup_file *out_file)
 {
     struct ph_backup_path part;
     struct ph_backup_path target;
     PH_TRY(ph_backup_join(&part, a->err, a->options->directory, "files", "new"));
     PH_TRY(ph_backup_remove_tree(part.text, a->err));
-    PH_TRY(ph_backup_take_file(a->options, a->options->owner, source, part.text, 0, false, out_file, a->err));
+    PH_TRY(ph_backup_take_file(a->options, a->options->owner, source, part.text, 0, skips_bad_blocks,
+                               out_file, a->err));
     PH_TRY(ph_backup_join(&target, a->err, a->options->directory, "files", out_file->digest));
     if (rename(part.text, target.text) != 0) {
         return ph_fail_errno(a->err, ph_error_class_of_errno(errno), errno, "%.180s", target.text);
@@ -68,16 +70,25 @@ static int add_day(const struct addition *a, const char *as)
                           json_integer_value(json_object_get(known, "modified_us")) == modified_us &&
                           json_integer_value(json_object_get(known, "octets")) == info.st_size &&
                           ph_backup_is_present(a->options->directory, known);
+    bool is_whole = true;
     if (is_known) {
         file.octets = (uint64_t)info.st_size;
         (void)snprintf(file.digest, sizeof file.digest, "%s", ph_backup_text(known, "sha256"));
     } else {
-        result = copy_day(a, source.text, &file);
+        result = copy_day(a, source.text, false, &file);
+        /* An error of the target fails the second attempt too. */
+        is_whole = result != PH_EUNAVAILABLE;
+        result = is_whole ? result : copy_day(a, source.text, true, &file);
     }
     if (result == PH_OK) {
         char path[sizeof "files/" + PH_BACKUP_DIGEST_TEXT];
         (void)snprintf(path, sizeof path, "files/%s", file.digest);
-        json_object_set_new(add(a, path, as, &file, !is_known), "modified_us", json_integer(modified_us));
+        json_t *entry = add(a, path, as, &file, !is_known);
+        if (is_whole) { /* otherwise the next backup reads it again */
+            json_object_set_new(entry, "modified_us", json_integer(modified_us));
+        } else if (a->counts->unreadable[0] == '\0') {
+            (void)snprintf(a->counts->unreadable, sizeof a->counts->unreadable, "%.63s", as);
+        }
     }
     return result == PH_ENOTFOUND && access(source.text, F_OK) != 0 ? PH_OK : result;
 }

@@ -20,7 +20,6 @@
 
 #include "base/local.h"
 #include "base/path_error.h"
-#include "db/sqlite/damage.h"
 #include "task/backup/backup-private.h"
 
 static int fail_path(struct ph_error *err, const char *path)
@@ -276,10 +275,7 @@ void ph_backup_prune_after(const struct ph_backup_options *options, struct ph_ba
 {
     struct ph_error reason = {0};
     struct pruning p = {.directory = options->directory, .err = &reason};
-    /* An old generation may be the only one with the rows that a damaged page hides. */
-    if ((options->data_directory != NULL &&
-         ph_sqlite_damage_check(options->data_directory, &reason) != PH_OK) ||
-        prune(&p, options->keep, counts->generation, options->bytes_per_second, &counts->removed) != PH_OK) {
+    if (prune(&p, options->keep, counts->generation, options->bytes_per_second, &counts->removed) != PH_OK) {
         (void)snprintf(counts->not_pruned, sizeof counts->not_pruned, "%s", reason.text);
     }
     counts->has_rotted = p.has_rotted;

@@ -87,7 +87,12 @@ static int copy_database(struct copying *c)
     PH_TRY(ph_backup_join(&listed, c->err, "generations", c->counts->generation, PH_BACKUP_DATABASE));
     PH_TRY(save_database(c, path.text));
     PH_TRY(ph_sqlite_snapshot_open_copy(path.text, &c->records.database, c->err));
-    PH_TRY(ph_sqlite_snapshot_check(c->records.database, c->err));
+    const int result = ph_sqlite_snapshot_check(c->records.database, c->err);
+    if (result == PH_ECORRUPT && c->err != NULL) {
+        return ph_fail(c->err, result, "%.120s: run `posthouse check` on the store in %.80s", c->err->text,
+                       c->store);
+    }
+    PH_TRY(result);
     PH_TRY(ph_backup_digest(path.text, c->options->bytes_per_second, &file, c->err));
     (void)add_file(c, listed.text, PH_BACKUP_DATABASE, &file, true);
     return PH_OK;

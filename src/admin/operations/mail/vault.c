@@ -6,6 +6,8 @@
 #include "admin/core/time_range.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/mail/search_match.h"
+#include "base/local.h"
+#include "db/evidence.h"
 #include "db/trusted_date.h"
 #include "mailbox/separator.h"
 #include "mime/address.h"
@@ -322,6 +324,10 @@ int ph_op_deleted_purge(struct ph_operation *op)
     if (result != PH_OK || op->is_rehearsal) {
         return result;
     }
+    /* Damage can hide a hold, or the messages of a folder. */
+    PH_TRY(purging.is_dry_run
+               ? PH_OK
+               : ph_evidence_check_kind(ph_db_evidence(op->admin->db), PH_PROBLEM_DAMAGE, op->err));
     /* Emptying the vault includes the copies that the purge itself makes for unfinished deletions. */
     purging.before_ms =
         days == 0 ? INT64_MAX : ph_trusted_ms(op->admin->db, op->admin->clock) - (days * DAY_MS);

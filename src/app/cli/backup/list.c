@@ -94,6 +94,10 @@ void ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
         ph_terminal_printf(stderr, "posthouse: warning: old generations were not removed: %s\n",
                            ph_json_text_or_empty(result, "not_pruned"));
     }
+    if (ph_json_text(result, "unreadable") != NULL) {
+        ph_terminal_printf(stderr, "posthouse: warning: " PH_BACKUP_UNREADABLE "\n",
+                           ph_json_text(result, "unreadable"));
+    }
     if (ph_json_number(result, "linked_bytes") > 0) {
         fputs(
             "posthouse: warning: some segments of the backup are still hard links to the store's, so the server "
