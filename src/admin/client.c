@@ -133,7 +133,8 @@ static int send_request(struct ph_admin_client *client, const struct ph_admin_re
 
 static int broken(struct ph_error *err)
 {
-    return ph_fail(err, PH_EUNKNOWN_OUTCOME, "the server closed the connection before it responded");
+    return ph_fail(err, PH_EUNKNOWN_OUTCOME,
+                   "the server closed the connection before it responded: see its log");
 }
 
 static int pass_octets(struct ph_admin_client *client, uint64_t left, const struct ph_admin_sink *sink,

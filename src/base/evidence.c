@@ -98,9 +98,6 @@ int ph_evidence_check_kind(struct ph_evidence *evidence, enum ph_problem_id id, 
 
 int ph_evidence_lookup(struct ph_evidence *evidence, int result, struct ph_error *err)
 {
-    return (result == PH_ENOTFOUND || result == PH_EDENIED) &&
-                   (check_range(evidence, 0, PH_PROBLEM_DAMAGE, err) != PH_OK ||
-                    check_range(evidence, PH_PROBLEM_DAMAGE + 1, PH_PROBLEM_COUNT, err) != PH_OK)
-               ? PH_EUNAVAILABLE
-               : result;
+    const bool is_absence = result == PH_ENOTFOUND || result == PH_EDENIED;
+    return is_absence && ph_evidence_check(evidence, err) != PH_OK ? PH_EUNAVAILABLE : result;
 }

@@ -33,8 +33,7 @@ int ph_evidence_check(struct ph_evidence *evidence, struct ph_error *err) PH_MUS
 /* The same for the doubt ID alone. */
 int ph_evidence_check_kind(struct ph_evidence *evidence, enum ph_problem_id id,
                            struct ph_error *err) PH_MUST_USE;
-/* Returns RESULT, the outcome of a lookup. PH_ENOTFOUND and PH_EDENIED become PH_EUNAVAILABLE while there is a doubt.
- * PH_PROBLEM_DAMAGE does not count, because a lookup that needs a damaged page fails anyway. */
+/* Returns RESULT, the outcome of a lookup. PH_ENOTFOUND and PH_EDENIED become PH_EUNAVAILABLE while there is a doubt. */
 int ph_evidence_lookup(struct ph_evidence *evidence, int result, struct ph_error *err) PH_MUST_USE;
 
 #endif

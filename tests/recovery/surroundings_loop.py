@@ -138,6 +138,9 @@ class Observer:
     def command(self, *words, stdin=""):
         result = self.site.command(*words, stdin=stdin)
         self.require(result.code >= 0, "crash", f"`{words[0]}` died of signal {-result.code}")
+        if "see its log" in result.errors + result.output:
+            self.site.process.wait(NOTICE_SECONDS)
+            self.is_alive()
         if result.code != 0:
             self.require(self.note(result.errors + result.output) or self.reports, "unexplained", f"`{words[0]}` ended with {result}")
         elif "warning" in result.errors.lower():

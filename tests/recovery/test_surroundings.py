@@ -10,7 +10,7 @@ pytestmark = [pytest.mark.peer, pytest.mark.unencrypted]
 
 # Each moment and each fault. Bad blocks in the database are left to the full run, because its layout varies.
 SAMPLE = [10000, 100, 12400, 40500, 110400, 150600, 200000, 200600, 230100, 250500]
-SAMPLE += [110200, 20100, 20000, 720000, 730004]
+SAMPLE += [20200, 220100, 310303, 110200, 20100, 20000, 720000, 730004]
 SAMPLE += [300503, 350500, 402600, 420000, 452700, 540400, 650500, 700400, 800500, 910000, 1000500, 1100500, 1200103]
 SAMPLE += [210200, 210300, 220600, 310205, 330200]
 

@@ -551,6 +551,9 @@ static int open_all(struct ph_layers *layers, struct ph_error *err)
     if (result ==
         PH_OK) { /* before the segments are opened: those that this database lacks would be removed */
         result = ph_store_record_check(layers->record, layers->db, config->root->data_dir, err);
+        if (result != PH_OK) {
+            ph_sqlite_refuse(layers->db);
+        }
     }
     if (result == PH_OK) {
         result = ph_trusted_date_load(layers->db, &ph_clock_system, err);

@@ -242,6 +242,7 @@ struct ph_sqlite {
     struct ph_overwrite_watch *watch; /* of their content */
     int lock_fd;
     bool is_encrypted;
+    bool is_refused;
     struct ph_sqlite_damage damage;
     struct ph_sqlite_readers readers;
     struct ph_sqlite_writer writer;

@@ -159,6 +159,11 @@ static int open_writer(struct ph_sqlite *engine, const struct ph_sqlite_options 
 
 /* ---- Life ---- */
 
+void ph_sqlite_refuse(struct ph_db *db)
+{
+    ((struct ph_sqlite *)db)->is_refused = true;
+}
+
 static void close_engine(struct ph_db *db)
 {
     struct ph_sqlite *engine = (struct ph_sqlite *)db;
@@ -167,8 +172,8 @@ static void close_engine(struct ph_db *db)
     ph_sqlite_readers_fini(&engine->readers);
     if (engine->watch != NULL) {
         sqlite3 *writer = engine->writer.connection.handle;
-        const int is_overwritten = ph_overwrite_watch_check(engine->watch, NULL) != PH_OK;
-        (void)sqlite3_db_config(writer, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, is_overwritten, NULL);
+        const int is_suspect = engine->is_refused || ph_overwrite_watch_check(engine->watch, NULL) != PH_OK;
+        (void)sqlite3_db_config(writer, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, is_suspect, NULL);
         ph_guard_vfs_watch(writer, NULL);
     }
     /* The last connection moves the log into the file, and empties or removes it. */

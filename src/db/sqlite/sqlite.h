@@ -61,4 +61,7 @@ int ph_sqlite_separator(const char *directory, bool *out_is_slash, struct ph_err
 /* Reads the key row of the existing store in DIRECTORY. A server may have it open. PH_ENOTFOUND: it has no tables yet. */
 int ph_sqlite_key_row(const char *directory, struct ph_db_key_row *out_row, struct ph_error *err) PH_MUST_USE;
 
+/* Makes closing DB skip the checkpoint, because its write-ahead log may belong to another state of the database. */
+void ph_sqlite_refuse(struct ph_db *db);
+
 #endif
