@@ -308,6 +308,26 @@ def test_a_server_that_shows_no_user_is_down(slapd, serve):
     assert login(server, BOB) == 4
 
 
+def test_an_address_that_can_be_searched_but_not_read_is_not_missing(slapd, serve):
+    person(slapd, "bob")
+    slapd.replace(person(slapd, "carol", userPassword=MANAGER_PASSWORD), mail=[])
+    slapd.stop()
+    with (slapd.directory / "slapd.conf").open("a") as configuration:
+        configuration.write("access to attrs=mail by * search\naccess to * by * read\n")
+    slapd.start()
+    server = serve(bind_dn=f"uid=carol,{BASE}")
+    assert [send(server, BOB), login(server, BOB), login(server, "bob")] == [451, "UNAVAILABLE", "UNAVAILABLE"]
+    assert b"has no readable mail" in server.cli("ldap", "lookup", BOB, check=False).stderr
+    assert [send(server, "nobody@example.org"), login(server, "carol", MANAGER_PASSWORD)] == [550, "AUTHENTICATIONFAILED"]
+
+
+def test_a_member_with_an_empty_address_does_not_defer_its_group(slapd, serve):
+    members = [person(slapd, "bob"), person(slapd, "carol")]
+    slapd.change(f"dn: {members[1]}", "changetype: modify", "replace: mail", "mail:")
+    slapd.add(f"cn=all,{BASE}", "groupOfNames", mail="all@example.org", member=members)
+    assert send(serve(), "all@example.org") == 250
+
+
 def test_a_name_without_an_account_is_deferred_as_soon_as_the_directory_is_empty(slapd, serve):
     dn = person(slapd, "bob")
     server = serve(negative_cache_seconds=600)

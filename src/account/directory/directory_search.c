@@ -189,6 +189,31 @@ static bool read_own_address(const struct ph_directory_lookup *lookup, const str
                                 out_address, NULL) == PH_OK;
 }
 
+/* For an entry that shows no address. The right to search an attribute does not include the right to read it. */
+static int check_has_no_mail(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry)
+{
+    const struct ph_ldap_options *options = &lookup->directory->options;
+    for (const struct ph_ldap_value *at = entry->values; at != NULL; at = at->next) {
+        const struct ph_bytes name = ph_bytes_first(at->attribute, ph_bytes_find(at->attribute, ';'));
+        if (ph_bytes_ieq(name, ph_bytes_str(options->mail_attribute))) {
+            return PH_OK; /* readable, but empty or with an option */
+        }
+    }
+    const struct ph_ldap_search request = {
+        .dn = entry->dn,
+        .filter = ph_arena_printf(lookup->arena, "(%s=*)", options->mail_attribute),
+        .attributes = {&options->id_attribute, 1},
+        .is_expected = true};
+    struct ph_ldap_entry *match = NULL;
+    PH_TRY(ph_ldap_search(lookup->directory->client, &request, lookup->arena, &match, lookup->err));
+    return match == NULL
+               ? PH_OK
+               : ph_fail(
+                     lookup->err, PH_EUNAVAILABLE,
+                     "%.100s has no readable %.40s: check ldap.mail_attribute and the rights of ldap.bind_dn",
+                     entry->dn, options->mail_attribute);
+}
+
 /* Values have no reliable order (RFC 4511 section 4.1.7), so among several the account keeps its name. */
 int ph_directory_address_of(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry,
                             struct ph_bytes *out_address)
@@ -213,6 +238,9 @@ int ph_directory_address_of(const struct ph_directory_lookup *lookup, const stru
         if (out_address->len == 0 || (result == PH_OK && (served == 1 || ph_bytes_eq(address, linked)))) {
             *out_address = address;
         }
+    }
+    if (!has_mail && out_address->len == 0) {
+        return check_has_no_mail(lookup, entry);
     }
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
