@@ -13,6 +13,7 @@ import pytest
 
 from conftest import PASSWORD, SETTINGS, USER, Store
 from support.problems import assert_cleared, assert_reported, problems
+from support.small_disk import SmallDisk
 
 MESSAGE = b"Subject: x\r\n\r\ntext\r\n"
 
@@ -139,8 +140,54 @@ def test_an_older_copy_is_opened_only_after_schema_restored(site):
     assert site.code("deliver", USER, stdin=MESSAGE) == 75
     site.cli("--set", f"data_dir={current}", "user", "list")
     site.cli("schema", "restored")
+    assert not (site.data_dir / "lost").exists()
     assert messages(site.start()) == 1
     assert messages(site.restart()) == 1
+
+
+def test_schema_restored_saves_mail_that_only_the_record_shows_as_lost(site):
+    older = copy_store(site, "older")
+    assert send(site.start()) == 250
+    site.stop()
+    # As after an early crash and the loss of the write-ahead log: only the segments have the message.
+    shutil.copytree(site.data_dir / "segments", older / "segments", dirs_exist_ok=True)
+    shutil.rmtree(site.data_dir)
+    older.rename(site.data_dir)
+    assert "has an older state" in refusal(site, "serve")
+    assert b"commits-lost" in site.cli("schema", "restored").stderr
+    assert [path.read_bytes().endswith(MESSAGE) for path in site.data_dir.glob("lost/*/*.eml")] == [True]
+    assert rcpt(site.start(), "bob@example.org") == 451
+
+
+def test_deliver_defers_whatever_keeps_the_store_from_opening(offline):
+    offline.add_alice()
+    key = f"store.encryption_key_file={offline.directory / 'missing.key'}"
+    assert offline.code("--set", key, "deliver", USER, stdin=MESSAGE) == 75
+    assert offline.code("deliver", "nobody@example.org", stdin=MESSAGE) == 67
+    with (offline.data_dir / "posthouse.db").open("r+b") as database:
+        database.write(bytes(100))
+    assert offline.code("deliver", USER, stdin=MESSAGE) == 75
+    offline.config_path.unlink()
+    assert offline.code("deliver", USER, stdin=MESSAGE) == 75
+
+
+def test_a_restore_does_not_trust_an_overwritten_database_that_looks_intact(offline):
+    offline.add_alice().cli("backup", offline.directory / "backup")
+    offline.deliver(MESSAGE, USER)
+    (offline.data_dir / "database-damaged").write_text("posthouse.db was overwritten\n")
+    result = offline.cli("restore", offline.directory / "backup", "--force", "--keep-newer-mail", check=False)
+    assert result.returncode == 65 and b"perhaps not all recovered" in result.stderr
+    assert messages(offline.start()) == 1
+
+
+def test_a_restore_moves_nothing_if_the_data_directory_has_a_mount_point(offline):
+    offline.add_alice().cli("backup", offline.directory / "backup")
+    before = sorted(os.listdir(offline.data_dir))
+    with contextlib.closing(SmallDisk(offline.data_dir / "segments", 1 << 20)) as disk:
+        offline.prefix = disk.prefix
+        result = offline.cli("restore", offline.directory / "backup", "--force", check=False)
+    assert result.returncode == 73 and b"segments is a mount point" in result.stderr
+    assert sorted(os.listdir(offline.data_dir)) == before
 
 
 def test_commands_do_not_use_a_copy_while_the_server_has_the_original(site):

@@ -144,6 +144,11 @@ static void wait_for_end(const json_t *answer)
     }
 }
 
+static bool is_delivery(const struct ph_cli_call *call)
+{
+    return strcmp(call->command->name, "deliver") == 0;
+}
+
 static int exit_code(const struct ph_cli_call *call, int result, const json_t *answer)
 {
     if (result == PH_OK && call->command->output == PH_CLI_OUTPUT_STATUS) {
@@ -164,7 +169,8 @@ static int exit_code(const struct ph_cli_call *call, int result, const json_t *a
         return json_integer_value(json_object_get(answer, "failed")) > 0 ? EX_DATAERR : EX_OK;
     }
     /* Whoever hands over mail keeps it and tries again, unless that is of no use. */
-    if (result == PH_EUNAVAILABLE && call->command->content == PH_CLI_CONTENT_MESSAGE) {
+    if ((result == PH_EUNAVAILABLE && call->command->content == PH_CLI_CONTENT_MESSAGE) ||
+        (result == PH_ECORRUPT && is_delivery(call))) {
         return EX_TEMPFAIL;
     }
     return ph_cli_exit_code(result);
@@ -226,7 +232,7 @@ int ph_cli_operation(const struct ph_cli_call *call)
     struct ph_config *config = NULL;
     int code = ph_cli_load_config(call, &config);
     if (code != EX_OK) {
-        return code;
+        return code == EX_CONFIG && is_delivery(call) ? EX_TEMPFAIL : code;
     }
     const char *temporary = getenv("TMPDIR");
     struct ph_spool content;

@@ -16,6 +16,14 @@
 
 enum { LOCK_PATIENCE_MS = 10000, LOCK_PAUSE_MS = 50 };
 
+/* For a failure to reach the server or to open the store. It says nothing about a delivery, whose caller must keep the mail. */
+static int fail_unreached(const struct ph_admin_request *request, int result, struct ph_error *err)
+{
+    return strcmp(request->operation, "deliver") == 0 && result != PH_EBUSY && result != PH_EFULL
+               ? ph_fail(err, PH_EUNAVAILABLE, "%s", err->text)
+               : result;
+}
+
 /* ---- In this process ---- */
 
 /* The server could not read files that root creates in another user's data directory. */
@@ -41,7 +49,7 @@ static int run_here(const struct ph_config *config, const struct ph_admin_reques
     named.actor = actor;
     int result = ph_become_owner(config->root->data_dir, err);
     if (result != PH_OK) {
-        return result;
+        return fail_unreached(request, result, err);
     }
     struct ph_log log;
     ph_layers_log(config, &log);
@@ -51,11 +59,12 @@ static int run_here(const struct ph_config *config, const struct ph_admin_reques
     struct ph_layers layers;
     result = ph_layers_open(&layers, config, &log, true, err);
     *out_is_locked = result == PH_EBUSY;
-    if (result == PH_OK) {
-        struct ph_admin admin = ph_layers_admin(&layers);
-        result = ph_admin_run(&admin, &named, sink, out_result, err);
-        ph_layers_close(&layers);
+    if (result != PH_OK) {
+        return fail_unreached(request, result, err);
     }
+    struct ph_admin admin = ph_layers_admin(&layers);
+    result = ph_admin_run(&admin, &named, sink, out_result, err);
+    ph_layers_close(&layers);
     return result;
 }
 
@@ -93,13 +102,14 @@ static int run_once(const struct ph_config *config, const char *socket_path,
         return result;
     }
     if (result != PH_ENOTFOUND) {
-        return result;
+        return fail_unreached(request, result, err);
     }
     if (store == PH_ASK_NO_STORE) {
         return run_without_store(config, request, sink, out_result, err);
     }
     result = store == PH_ASK_ANY_STORE ? PH_OK : ph_layers_require_store(config, err);
-    return result == PH_OK ? run_here(config, request, sink, out_is_early, out_result, err) : result;
+    return result == PH_OK ? run_here(config, request, sink, out_is_early, out_result, err)
+                           : fail_unreached(request, result, err);
 }
 
 int ph_ask(const struct ph_config *config, const struct ph_admin_request *request,

@@ -162,6 +162,7 @@ static int open_segments(struct ph_layers *layers, struct ph_error *err)
         .log = layers->log,
         .data_directory = layers->config->root->data_dir,
         .find_last_stored = find_last_stored,
+        .is_older = ph_store_record_is_ahead(layers->overruled, layers->db),
         .log_disk_holders = ph_disk_holders_log,
     };
     int result = ph_segment_store_open(&options, layers->db, &layers->blobs, err);
@@ -610,6 +611,16 @@ int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, con
 {
     PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
     return ph_layers_open_recorded(layers, config, log, is_brief, record, err);
+}
+
+int ph_layers_open_restored(struct ph_layers *layers, const struct ph_config *config,
+                            const struct ph_log *log, struct ph_error *err)
+{
+    PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
+    *layers = (struct ph_layers){.config = config, .log = log, .is_brief = true, .overruled = record};
+    const int result = open_all(layers, err);
+    layers->overruled = NULL;
+    return result;
 }
 
 int ph_layers_open_mirror(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,

@@ -21,8 +21,9 @@ struct ph_layers {
     struct ph_uuid_gen ids;
     bool has_ids;
     bool is_brief;
-    bool is_mirror;                       /* the store is a mirror's copy */
-    const struct ph_store_record *record; /* used while opening; NULL: any store is accepted */
+    bool is_mirror;                          /* the store is a mirror's copy */
+    const struct ph_store_record *record;    /* used while opening; NULL: any store is accepted */
+    const struct ph_store_record *overruled; /* used while opening, only to find lost commits; may be NULL */
     struct ph_db *db;
     struct ph_cipher *cipher; /* NULL: the store is not encrypted */
     struct ph_blob_store *blobs;
@@ -51,6 +52,9 @@ int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, con
 int ph_layers_open_recorded(struct ph_layers *layers, const struct ph_config *config,
                             const struct ph_log *log, bool is_brief, const struct ph_store_record *record,
                             struct ph_error *err) PH_MUST_USE;
+/* The same for `posthouse schema restored`, which accepts any store. Mail that an older database lacks is saved in lost/. */
+int ph_layers_open_restored(struct ph_layers *layers, const struct ph_config *config,
+                            const struct ph_log *log, struct ph_error *err) PH_MUST_USE;
 /* The same for `posthouse mirror`, whose store may be new. */
 int ph_layers_open_mirror(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,
                           struct ph_error *err) PH_MUST_USE;

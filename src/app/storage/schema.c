@@ -65,7 +65,7 @@ static int skip_sqlite_numbers(const struct ph_config *config, ph_sqlite_schema_
     ph_log_init(&log, STDERR_FILENO, PH_LOG_KV, PH_LOG_WARNING, &ph_clock_system);
     PH_TRY(ph_layers_require_store(config, err));
     PH_TRY(ph_become_owner(config->root->data_dir, err));
-    PH_TRY(ph_layers_open_recorded(&layers, config, &log, true, NULL, err));
+    PH_TRY(ph_layers_open_restored(&layers, config, &log, err));
     if (layers.is_mirror) {
         return ph_fail(err, PH_EINVALID, "this store is a mirror's copy, which issues no UIDs");
     }

@@ -153,6 +153,16 @@ static bool is_older(struct ph_db *db, uint64_t recorded)
            ph_bytes_to_u64(row.state, &mark) && mark < recorded;
 }
 
+bool ph_store_record_is_ahead(const struct ph_store_record *record, struct ph_db *db)
+{
+    struct content content;
+    char found[IDENTITY_BYTES] = "";
+    struct ph_error ignored = {0};
+    return record != NULL && read_content(record, &content, &ignored) == PH_OK &&
+           format_identity(db, found, &ignored) == PH_OK &&
+           ph_bytes_eq(content.identity, ph_bytes_str(found)) && is_older(db, content.mark);
+}
+
 int ph_store_record_check_unused(const struct ph_store_record *record, const char *data_dir,
                                  struct ph_error *err)
 {

@@ -225,7 +225,7 @@ int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_
         q.unknown = &numbers[i - 1];
         q.unknown_count++;
     }
-    bool is_rolled_back = result == PH_OK && is_behind_witness(&q);
+    bool is_rolled_back = result == PH_OK && (store->options.is_older || is_behind_witness(&q));
     if (result == PH_OK && !is_rolled_back) {
         result = is_behind_history(&q, &is_rolled_back, err);
     }

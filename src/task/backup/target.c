@@ -83,6 +83,27 @@ static int move_all(const char *target, int fd, const char *name, struct ph_erro
     return result;
 }
 
+/* Refuses a mount point among the entries, because the move would stop there at every attempt. */
+static int check_movable(const char *target, int fd, struct ph_error *err)
+{
+    struct dirent **entries = NULL;
+    const int count = scandirat(fd, ".", &entries, is_content, alphasort);
+    int result = count < 0 ? fail_path(err, target) : PH_OK;
+    for (int i = 0; i < count; i++) {
+        struct statx info;
+        if (result == PH_OK && statx(fd, entries[i]->d_name, AT_SYMLINK_NOFOLLOW, 0, &info) == 0 &&
+            (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0) {
+            result = ph_fail(err, PH_ECONFLICT,
+                             "%.80s/%.20s is a mount point and cannot be moved aside: restore to another "
+                             "directory with --to (docs/tasks/disaster-recovery.md)",
+                             target, entries[i]->d_name);
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return result;
+}
+
 /* A second restore within one second takes the name of the next. */
 static void choose_aside_name(int fd, char out_name[PH_BACKUP_ASIDE_NAME_BYTES])
 {
@@ -113,7 +134,10 @@ int ph_backup_set_aside(const char *target, bool is_dry_run, char out_name[PH_BA
         result = errno == EWOULDBLOCK
                      ? ph_fail(err, PH_EBUSY, "the store in %.160s is in use: stop the server first", target)
                      : fail_path(err, target);
-    } else if (!is_dry_run) {
+    } else {
+        result = check_movable(target, fd, err);
+    }
+    if (result == PH_OK && !is_dry_run) {
         result = move_all(target, fd, out_name, err);
     }
     if (lock >= 0) {

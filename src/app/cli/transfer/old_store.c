@@ -141,7 +141,7 @@ static int make_copy(struct opening *o, const struct ph_config *config)
     PH_TRY(copy_file(o, "posthouse.db-wal"));
     PH_TRY(o->reference != NULL ? ph_sqlite_salvage(o->to, o->reference, &o->salvage, o->err) : PH_OK);
     /* Only the first finding is kept, and one of this copy says more. */
-    PH_TRY(o->unreadable == NULL && o->reference == NULL ? copy_file(o, PH_DAMAGE_FILE) : PH_OK);
+    PH_TRY(o->unreadable == NULL && !o->salvage.is_damaged ? copy_file(o, PH_DAMAGE_FILE) : PH_OK);
     PH_TRY(ph_sqlite_schema_work(o->to, true, ignore_upgrade, NULL, o->err));
     PH_TRY(ph_sqlite_open(&options, &db, o->err));
     note_damage(o, db);
