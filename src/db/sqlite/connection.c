@@ -65,8 +65,9 @@ int ph_sqlite_fail(struct ph_sqlite_connection *connection, struct ph_error *err
     const int extended = sqlite3_extended_errcode(connection->handle);
     const bool is_damage = class == PH_ECORRUPT || extended == SQLITE_IOERR_READ;
     const bool is_short = extended == SQLITE_IOERR_SHORT_READ;
-    if (is_short) {
-        message = "the database or its write-ahead log is truncated";
+    if (is_short || extended == SQLITE_IOERR_DATA) { /* the second is from guard_vfs.c */
+        message = is_short ? "the database or its write-ahead log is truncated"
+                           : "a file of the database was overwritten";
         is_of_system = false;
     }
     if (connection->store_path != NULL && (is_damage || is_short)) {

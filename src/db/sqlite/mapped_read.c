@@ -53,7 +53,7 @@ static void exit_if_in_index(struct index_file *index, uintptr_t address)
             const struct iovec parts[] = {
                 {before, sizeof before - 1}, {index->path, strlen(index->path)}, {after, sizeof after - 1}};
             (void)!writev(STDERR_FILENO, parts, sizeof parts / sizeof parts[0]);
-            _exit(EX_IOERR);
+            _exit(EX_TEMPFAIL); /* so that the caller of `deliver` keeps the mail */
         }
     }
 }

@@ -4,7 +4,7 @@
  *
  * SQLite maps two kinds of file. Readers map the database, which saves a system call for each page: they copy the page out of the
  * mapping, and a fault during the copy becomes an error. All connections map the WAL index: it is locked in memory, as far as
- * RLIMIT_MEMLOCK allows, so the kernel never reads it back. If it faults anyway, the process names the file and exits with EX_IOERR.
+ * RLIMIT_MEMLOCK allows, so the kernel never reads it back. If it faults anyway, the process names the file and exits with EX_TEMPFAIL.
  *
  * Threads: any that does not block SIGBUS.
  */

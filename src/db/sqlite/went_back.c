@@ -10,6 +10,7 @@
 #include "base/local.h"
 #include "db/restored.h"
 #include "db/sqlite/engine.h"
+#include "db/sqlite/open_files.h"
 
 /* The row of taskprogress with the MODSEQ that this store wrote to PH_ISSUED_FILE. */
 #define ISSUED_ROW "issued"
@@ -260,7 +261,12 @@ static int skip_numbers(struct ph_sqlite_connection *store, const char *director
 
 int ph_sqlite_skip_numbers(struct ph_db *db, uint64_t age_s, struct ph_error *err)
 {
-    const char *path = ((struct ph_sqlite *)db)->path;
+    const struct ph_sqlite *engine = (struct ph_sqlite *)db;
+    const char *path = engine->path;
+    /* The second connection would create or change whatever has the path now. */
+    if (engine->watch != NULL && ph_sqlite_check_open_files(db, err) != PH_OK) {
+        return err->code = PH_EUNAVAILABLE;
+    }
     char *directory = ph_bytes_dup(ph_bytes_of(path, (size_t)(strrchr(path, '/') - path)));
     struct ph_sqlite_connection store;
     int result = ph_sqlite_connect(&store, path, PH_SQLITE_WRITER, err);
