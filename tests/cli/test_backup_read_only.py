@@ -11,6 +11,7 @@ import pytest
 from conftest import PASSWORD, USER, Store
 from support.account import Account
 from support.backups import SEGMENTS, random_message
+from support.bad_block import BadBlockDisk
 from support.small_disk import SmallDisk
 
 
@@ -44,3 +45,20 @@ def test_a_read_only_store_is_saved(offline: Store, tmp_path: pathlib.Path, end:
     offline.start()
     Account(offline, USER, PASSWORD).assert_holds(*messages)
     offline.cli("check", "--full")
+
+
+@pytest.mark.peer
+def test_a_read_only_btrfs_snapshot_is_saved(offline: Store, tmp_path: pathlib.Path) -> None:
+    message = random_message(1, 2000)
+    offline.add_alice().deliver(message, USER)
+    saved = offline.data_dir.rename(tmp_path / "saved")
+    offline.data_dir.mkdir()
+    with BadBlockDisk(offline.data_dir) as disk:
+        shutil.copytree(saved, disk.path, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock", "reserve"))
+        snapshot = offline.data_dir / "snapshot"
+        subprocess.run([*disk.prefix, "btrfs", "subvolume", "snapshot", "-r", offline.data_dir, snapshot], check=True)
+        offline.prefix = disk.prefix
+        offline.cli("--set", f"data_dir={snapshot}", "backup", tmp_path / "backups")
+        offline.prefix = []
+    offline.cli("restore", tmp_path / "backups")
+    Account(offline.start(), USER, PASSWORD).assert_holds(message)

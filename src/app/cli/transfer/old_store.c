@@ -202,8 +202,10 @@ int ph_old_store_close(struct ph_old_store *store, struct ph_error *err)
 bool ph_site_is_read_only(const struct ph_config *config)
 {
     struct statvfs info;
-    return config->root->store.engine == PH_CONFIG_ENGINE_SQLITE &&
-           statvfs(config->root->data_dir, &info) == 0 && (info.f_flag & ST_RDONLY) != 0;
+    const char *directory = config->root->data_dir;
+    /* A read-only Btrfs snapshot is on a writable mount. */
+    return config->root->store.engine == PH_CONFIG_ENGINE_SQLITE && statvfs(directory, &info) == 0 &&
+           ((info.f_flag & ST_RDONLY) != 0 || (access(directory, W_OK) != 0 && errno == EROFS));
 }
 
 int ph_site_reader_open(struct ph_site_reader *reader, const struct ph_config *config, struct ph_error *err)
