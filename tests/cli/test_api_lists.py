@@ -91,6 +91,7 @@ def test_only_tasks_of_the_embedded_store_are_offered(server):
 
 
 def test_backup_state(server):
+    server.cli("domain", "add", "example.org")
     api = lists.Lists(server)
     assert api.get("backup") == {"supported": True, "lastSuccess": None, "lastFailure": None}
     directory = server.data_dir / "copies"
