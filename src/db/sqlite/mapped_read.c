@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -48,7 +47,7 @@ static void exit_if_in_index(struct index_file *index, uintptr_t address)
     for (size_t i = 0; i < REGIONS_MAX; i++) {
         if (index->regions[i] != 0 && address - index->regions[i] < index->region_bytes) {
             while (atomic_flag_test_and_set(&is_exiting)) {
-                (void)poll(NULL, 0, -1); /* another thread prints the line */
+                /* another thread prints the line, and ends the process */
             }
             const struct iovec parts[] = {
                 {before, sizeof before - 1}, {index->path, strlen(index->path)}, {after, sizeof after - 1}};
