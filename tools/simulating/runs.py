@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Plans, and single runs of the simulator."""
 
+import collections
 import dataclasses
 import os
 import pathlib
@@ -68,6 +69,7 @@ class Run:
     plan: Plan
     violations: list[Violation] = dataclasses.field(default_factory=list)
     operations: set[str] = dataclasses.field(default_factory=set)  # the drawn commands that succeeded
+    reached: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)  # rare paths
     digest: str = ""
     seconds: int = 0  # of virtual time
     requests: int = 0  # to Cassandra
@@ -85,8 +87,9 @@ class PlanError(ValueError):
 class Simulator:
     program: pathlib.Path
 
-    def draw(self, seed: int, profile: str | None = None) -> Plan:
-        return Plan.parse(subprocess.check_output([str(self.program), "draw", str(seed), *([profile] if profile else [])], text=True))
+    def draw(self, seed: int, profile: str | None = None, theme: str | None = None) -> Plan:
+        command = [str(self.program), "draw", str(seed), profile or "", *([theme] if theme else [])]
+        return Plan.parse(subprocess.check_output(command, text=True))
 
     def run(self, plan: Plan, show: str = "") -> Run:
         # The simulator does not get the environment, which could change the run.
@@ -102,6 +105,8 @@ class Simulator:
                     run.violations.append(Violation(kind, frozenset(names.split()), " ".join(text)))
                 case ["operation", name]:
                     run.operations.add(name)
+                case ["reached", path]:
+                    run.reached[path] += 1
                 case ["end", digest, seconds, requests]:
                     run.digest, run.seconds, run.requests = digest, int(seconds), int(requests)
                 case _:

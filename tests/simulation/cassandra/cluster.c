@@ -31,7 +31,7 @@ static struct {
     bool has_random;
     struct part nodes[CQL_NODES_MAX], link;
     PH_ARRAY(struct delivery) hints;
-    int64_t disturbed_until;
+    int64_t disturbed_until, incomplete_until;
     int under_way;
 } cluster;
 
@@ -172,6 +172,8 @@ static void store_hint(struct delivery delivery)
     if (!failed->is_down || sim_now() - failed->since < HINT_WINDOW) {
         delivery.is_hint = true;
         ph_array_push(&cluster.hints, delivery);
+    } else {
+        cluster.incomplete_until = SIM_NEVER;
     }
 }
 
@@ -293,6 +295,11 @@ int64_t sim_cassandra_disturbed_until(void)
                    sim_cassandra.timeout_percent == 0
                ? cluster.disturbed_until
                : SIM_NEVER;
+}
+
+int64_t sim_cassandra_incomplete_until(void)
+{
+    return cluster.incomplete_until;
 }
 
 bool sim_cassandra_is_idle(void)

@@ -37,6 +37,8 @@ void sim_cassandra_set_node(unsigned node, bool is_up);
 void sim_cassandra_set_cut(bool is_cut);
 /* Returns the time until which faults have had an effect, or may still have one; SIM_NEVER while one lasts. */
 int64_t sim_cassandra_disturbed_until(void);
+/* The same for replicas that lack acknowledged writes, which no hint will bring; SIM_NEVER until a repair. */
+int64_t sim_cassandra_incomplete_until(void);
 /* Reports whether no request or write is under way, and no hint could be replayed. */
 bool sim_cassandra_is_idle(void);
 /* Compacts every table, which purges the tombstones that are older than gc_grace_seconds. */

@@ -297,7 +297,7 @@ static void change_stored_script(const struct sim_step *step)
     (void)finish(event, NULL);
 }
 
-const struct sim_action sim_account_actions[] = {
+static const struct sim_action actions[] = {
     {"add-user", "w", SIM_NAMES, 8, add_user},
     {"add-user-by-force", "w", SIM_NAMES, 4, add_user_by_force},
     {"remove-user", "u", SIM_NAMES, 4, remove_user},
@@ -331,3 +331,5 @@ const struct sim_action sim_account_actions[] = {
     {"filing-script", "u", SIM_FOLDERS, 10, change_script, "sieve put", FILING},
     {0},
 };
+
+const struct sim_area sim_account_area = {.actions = actions};

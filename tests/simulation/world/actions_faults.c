@@ -94,7 +94,7 @@ static void set_clock(const struct sim_step *step)
     sim_server(step->server)->clock_offset = strtol(step->words[0], NULL, 10) * SIM_SECOND;
 }
 
-const struct sim_action sim_fault_actions[] = {
+static const struct sim_action actions[] = {
     {"cut", "t", SIM_FAULTS, 10, disturb_cluster, .variant = 0},
     {"lag", "s", SIM_FAULTS, 3, disturb_cluster, .variant = 1},
     {"timeouts", "s", SIM_FAULTS, 3, disturb_cluster, .variant = 2},
@@ -105,3 +105,5 @@ const struct sim_action sim_fault_actions[] = {
     {"clock", "c", SIM_FAULTS, 3, set_clock},
     {0},
 };
+
+const struct sim_area sim_fault_area = {.actions = actions};

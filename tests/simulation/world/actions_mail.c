@@ -209,7 +209,7 @@ static void apply_script(const struct sim_step *step)
     (void)sim_admin_event(event, NULL);
 }
 
-const struct sim_action sim_mail_actions[] = {
+static const struct sim_action actions[] = {
     {"deliver", "a", SIM_MAIL, 40, deliver},
     {"deliver-burst", "a", SIM_MAIL, 2, deliver_many, .variant = BURST_MESSAGES},
     {"read", "uq", SIM_MAIL, 10, read_mail},
@@ -244,3 +244,5 @@ const struct sim_action sim_mail_actions[] = {
     {"queue-delete", "", SIM_SENDING, 1, change_queue, "queue delete --all", SIM_QUEUE_DELETION},
     {0},
 };
+
+const struct sim_area sim_mail_area = {.actions = actions};

@@ -200,7 +200,7 @@ void sim_audit_settings(unsigned server, const char *name)
     }
 }
 
-const struct sim_action sim_setting_actions[] = {
+static const struct sim_action actions[] = {
     {"set", "uk", SIM_UPKEEP, 12, turn_on},
     {"unset", "uk", SIM_UPKEEP, 4, turn_off},
     {"set-and-unset", "uk", SIM_UPKEEP, 8, turn_on_and_off},
@@ -210,3 +210,5 @@ const struct sim_action sim_setting_actions[] = {
     {"customer-resumes", "u", SIM_ACCESS, 2, undo_as_customer, "/users/@/suspended"},
     {0},
 };
+
+const struct sim_area sim_setting_area = {.actions = actions};

@@ -26,9 +26,11 @@ bool sim_is_calm_since(int64_t time)
 
 static void update_force(void)
 {
-    const int64_t calm = calm_from();
+    const int64_t connected = calm_from();
+    const int64_t complete = sim_cassandra_incomplete_until();
     for (size_t i = 0; i < sim_history.events.count; i++) {
         struct sim_event *event = sim_history.events.items[i];
+        const int64_t calm = event->changes_access || connected > complete ? connected : complete;
         const int64_t from = event->end > calm ? event->end : calm;
         if (event->in_force == SIM_NEVER && from <= sim_now() - SIM_GRACE) {
             event->in_force = from + SIM_GRACE;
@@ -67,6 +69,7 @@ bool sim_end(struct sim_event *event, enum sim_outcome outcome, const char *repl
     event->outcome = outcome;
     event->reply = reply != NULL ? reply : "no reply";
     event->is_calm = sim_is_calm_since(event->start - SIM_GRACE);
+    event->is_complete = sim_cassandra_incomplete_until() <= event->start - SIM_GRACE;
     if (sim_is_shown(SIM_SHOW_STEPS)) {
         const char *items = "";
         for (size_t i = 0; i < event->items.count; i++) {
@@ -83,6 +86,7 @@ bool sim_end(struct sim_event *event, enum sim_outcome outcome, const char *repl
 
 void sim_effect(const struct sim_event *event, enum sim_variable variable, const char *key, sim_set value)
 {
+    ((struct sim_event *)(uintptr_t)event)->changes_access |= variable < SIM_FILES;
     ph_array_push(&sim_history.effects, (struct sim_effect){event, variable, key, value, false});
 }
 

@@ -4,7 +4,8 @@
  *
  * The model has people, not addresses: each `user add` makes a new person, and a name has a holder. An event has effects on
  * variables. Without consensus, several values of a variable can be possible at a time, so a query returns a set. An effect counts
- * as in force everywhere once the cluster has been free of faults for SIM_GRACE after the event. A check reports only what no
+ * as in force everywhere once the cluster has been free of faults for SIM_GRACE after the event. After lost writes, a change of
+ * access is in force as usual, and any other one only after the repair. A check reports only what no
  * possible value explains. Queries are made after sim_history_resolve, when later events are known too.
  */
 #ifndef SIM_WORLD_HISTORY_H
@@ -48,8 +49,8 @@ enum sim_variable {
     SIM_CLOSED,
     SIM_TARGET_OF, /* the alias KEY */
     SIM_FORWARDS,
-    SIM_FILES,
     SIM_REDIRECTS,
+    SIM_FILES,
     SIM_BLOCKS,
     SIM_FOLDER,
     SIM_FLAGGED, /* the message KEY */
@@ -91,7 +92,9 @@ struct sim_event {
     int64_t start, end, in_force;
     enum sim_outcome outcome;
     const char *reply;
-    bool is_calm; /* no fault had an effect from SIM_GRACE before its start to its end */
+    bool is_calm;        /* no fault had an effect from SIM_GRACE before its start to its end */
+    bool is_complete;    /* in that time, no replica lacked a write for good */
+    bool changes_access; /* it has an effect on a variable before SIM_FILES */
     bool is_audit;
 
     /* Its people are BIT if it adds one, those of the event SOURCE, or the holders of NAME. */

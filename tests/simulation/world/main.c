@@ -3,7 +3,7 @@
  * One run of the simulator. tools/simulate calls it, and docs/internals/simulation.md describes it.
  *
  *     posthouse-simulator actions                  lists the actions with their words
- *     posthouse-simulator draw SEED [PROFILE]      prints the plan of a seed
+ *     posthouse-simulator draw SEED [PROFILE [THEME]]   prints the plan of a seed; an empty PROFILE is drawn
  *     posthouse-simulator run DIRECTORY [TOPICS]   runs the plan on standard input; the servers' files go into DIRECTORY
  *
  * A run prints a line for each violation and each command that succeeded, and ends with its figures.
@@ -85,13 +85,15 @@ int main(int argc, char **argv)
     const bool draws =
         argc >= 3 && strcmp(argv[1], "draw") == 0 && ph_bytes_to_u64(ph_bytes_str(argv[2]), &seed);
     if (!draws && (argc < 3 || strcmp(argv[1], "run") != 0)) {
-        fputs("usage: posthouse-simulator actions | draw SEED [PROFILE] | run DIRECTORY [TOPICS] < PLAN\n",
-              stderr);
+        fputs(
+            "usage: posthouse-simulator actions | draw SEED [PROFILE [THEME]] | run DIRECTORY [TOPICS] < PLAN\n",
+            stderr);
         return EX_USAGE;
     }
     sim_output_open(!draws && argc > 3 ? parse_topics(argv[3]) : 0);
     if (draws) {
-        sim_plan_draw(seed, argv[3], &plan);
+        sim_plan_draw(seed, argc > 3 && argv[3][0] != '\0' ? argv[3] : NULL, argc > 4 ? argv[4] : NULL,
+                      &plan);
         sim_plan_print(&plan);
         _Exit(EX_OK);
     }
@@ -100,6 +102,11 @@ int main(int argc, char **argv)
     sim_plan_read(stdin, &plan);
     build_site(argv[2]);
     sim_run_plan(&plan);
+    for (const struct sim_area *const *area = sim_areas; *area != NULL; area++) {
+        if ((*area)->before_audit != NULL) {
+            (*area)->before_audit();
+        }
+    }
     sim_audit();
     sim_report("end\t%016" PRIx64 "\t%" PRId64 "\t%" PRIu64, sim_digest(), (sim_now() - start) / SIM_SECOND,
                sim_cassandra.requests);

@@ -48,6 +48,11 @@ void sim_report(const char *format, ...)
     va_end(arguments);
 }
 
+void sim_reach(const char *path)
+{
+    sim_report("reached\t%s", path);
+}
+
 struct ph_arena *sim_arena(void)
 {
     static struct ph_arena arena;

@@ -6,14 +6,11 @@
 #include "base/mem.h"
 
 enum { FOCUS_PERCENT = 65, RIVAL_PERCENT = 33, PAST_SECONDS = 65, NUMBER_MAX = 600, ACTIONS_MAX = 256 };
+enum { THEMED_PLANS_PERCENT = 60, THEMED_STEPS_PERCENT = 70 };
 
 struct sim_settings sim_settings;
 
-/* A word that is repeated is drawn more often. */
-static const struct {
-    char letter;
-    const char *words;
-} pools[] = {
+static const struct sim_pool pools[] = {
     {'u', "ann ann bob bob cat dan"},                 /* the name of a user; dan is free at first */
     {'w', "ann bob dan dan eve eve fay"},             /* a name to give */
     {'l', "sales"},                                   /* an alias */
@@ -29,16 +26,36 @@ static const struct {
     {'t', "3 10 20 40 80 80"},     /* seconds without the link */
     {'c', "-5 -2 -1 1 2 5"},       /* seconds by which a clock is wrong */
     {'h', "1 2 12 26 80 170 260"}, /* hours */
+    {0},
 };
 
-static const struct sim_action *const tables[] = {sim_mail_actions, sim_account_actions, sim_setting_actions,
-                                                  sim_fault_actions};
+static const struct sim_option options[] = {
+    {"servers", &sim_settings.servers, "2 2 2 3 3 4"},
+    {"nodes", &sim_settings.nodes, "1 1 3"},
+    {"delay_ms", &sim_settings.delay_ms, "1 20 20 80"},
+    {"notifications", &sim_settings.notifications, "0 1"},
+    {"vault_days", &sim_settings.vault_days, "0 0 30"},
+    {"preemption", &sim_settings.preemption, "0 4 32"},
+    {"digests", &sim_settings.digests, "0 0 1"},
+    {"schedule", &sim_settings.schedule, "0"},
+    {0},
+};
+
+static const struct sim_area common = {.pools = pools, .options = options};
+
+const struct sim_area *const sim_areas[] = {&common,           &sim_mail_area,  &sim_account_area,
+                                            &sim_setting_area, &sim_fault_area, NULL};
+
+/* Declares ROW, and loops over the rows of LIST in all areas. KEY is 0 in the last row of a list. */
+#define EACH_ROW(row, list, key)                                                \
+    for (const struct sim_area *const *area = sim_areas; *area != NULL; area++) \
+        for (__auto_type row = (*area)->list; (row) != NULL && (row)->key; (row)++)
 
 static const char *pool_of(char letter)
 {
-    for (size_t i = 0; i < sizeof pools / sizeof pools[0]; i++) {
-        if (pools[i].letter == letter) {
-            return pools[i].words;
+    EACH_ROW (pool, pools, letter) {
+        if (pool->letter == letter) {
+            return pool->words;
         }
     }
     return sim_setting_pool(letter);
@@ -52,11 +69,9 @@ unsigned sim_number(const char *word)
 /* Returns NULL after the last. */
 static const struct sim_action *action_at(size_t index)
 {
-    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
-        for (const struct sim_action *action = tables[i]; action->name != NULL; action++) {
-            if (index-- == 0) {
-                return action;
-            }
+    EACH_ROW (action, actions, name) {
+        if (index-- == 0) {
+            return action;
         }
     }
     return NULL;
@@ -79,7 +94,8 @@ static const struct sim_action *find_action(const char *name)
 struct drawing {
     struct sim_random random;
     unsigned weights[ACTIONS_MAX];
-    const char *focus; /* the user whom most steps concern */
+    const struct sim_theme *theme; /* may be NULL */
+    const char *focus;             /* the user whom most steps concern */
     sim_plan *plan;
 };
 
@@ -112,6 +128,9 @@ static struct sim_step draw_step(struct drawing *d, const struct sim_action *act
 
 static const struct sim_action *draw_action(struct drawing *d)
 {
+    if (d->theme != NULL && sim_chance(&d->random, THEMED_STEPS_PERCENT)) {
+        return find_action(draw_from(&d->random, d->theme->actions));
+    }
     size_t chosen = 0;
     unsigned total = 0;
     for (size_t i = 0; i < ACTIONS_MAX; i++) {
@@ -178,20 +197,35 @@ static void draw_past(struct drawing *d)
     }
 }
 
-void sim_plan_draw(uint64_t seed, const char *profile, sim_plan *plan)
+static void read_settings(const char *words);
+
+static void draw_theme(struct drawing *d, const char *wanted)
+{
+    unsigned count = 0;
+    const bool has_theme = sim_chance(&d->random, THEMED_PLANS_PERCENT);
+    EACH_ROW (theme, themes, name) {
+        const bool is_drawn = sim_below(&d->random, ++count) == 0 && has_theme;
+        d->theme = (wanted != NULL ? strcmp(theme->name, wanted) == 0 : is_drawn) ? theme : d->theme;
+    }
+    if (wanted != NULL && d->theme == NULL) {
+        sim_refuse_plan("unknown theme: %s", wanted);
+    }
+    if (d->theme != NULL && d->theme->site != NULL) {
+        read_settings(d->theme->site);
+    }
+}
+
+void sim_plan_draw(uint64_t seed, const char *profile, const char *theme, sim_plan *plan)
 {
     struct drawing d = {.random = {seed * UINT64_C(0x2545F4914F6CDD1D)}, .focus = "ann", .plan = plan};
-    const char *drawn = draw_from(&d.random, "deferred deferred lwt-free lwt");
-    sim_settings.profile = profile != NULL ? profile : drawn;
+    sim_settings.profile = draw_from(&d.random, "deferred deferred lwt-free lwt");
     sim_settings.bug = "none";
+    EACH_ROW (option, options, name) {
+        *option->value = sim_number(draw_from(&d.random, option->drawn));
+    }
     sim_settings.schedule = seed;
-    sim_settings.servers = sim_number(draw_from(&d.random, "2 2 2 3 3 4"));
-    sim_settings.nodes = sim_number(draw_from(&d.random, "1 1 3"));
-    sim_settings.delay_ms = sim_number(draw_from(&d.random, "1 20 20 80"));
-    sim_settings.notifications = sim_below(&d.random, 2);
-    sim_settings.vault_days = sim_number(draw_from(&d.random, "0 0 30"));
-    sim_settings.preemption = sim_number(draw_from(&d.random, "0 4 32"));
-    sim_settings.digests = sim_chance(&d.random, 30);
+    draw_theme(&d, theme);
+    sim_settings.profile = profile != NULL ? profile : sim_settings.profile;
     draw_weights(&d);
     draw_past(&d);
     for (int64_t left = sim_between(&d.random, 1, 3); left > 0; left--) {
@@ -203,16 +237,6 @@ void sim_plan_draw(uint64_t seed, const char *profile, sim_plan *plan)
 }
 
 /* ---- Text ---- */
-
-static const struct {
-    const char *name;
-    uint64_t *value;
-} numbers[] = {
-    {"servers", &sim_settings.servers},       {"nodes", &sim_settings.nodes},
-    {"delay_ms", &sim_settings.delay_ms},     {"notifications", &sim_settings.notifications},
-    {"vault_days", &sim_settings.vault_days}, {"preemption", &sim_settings.preemption},
-    {"digests", &sim_settings.digests},       {"schedule", &sim_settings.schedule},
-};
 
 const char *sim_step_text(const struct sim_step *step)
 {
@@ -226,8 +250,8 @@ const char *sim_step_text(const struct sim_step *step)
 void sim_plan_print(const sim_plan *plan)
 {
     const char *site = sim_printf("site profile=%s bug=%s", sim_settings.profile, sim_settings.bug);
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
-        site = sim_printf("%s %s=%llu", site, numbers[i].name, (unsigned long long)*numbers[i].value);
+    EACH_ROW (option, options, name) {
+        site = sim_printf("%s %s=%llu", site, option->name, (unsigned long long)*option->value);
     }
     sim_report("%s", site);
     for (size_t i = 0; i < plan->count; i++) {
@@ -243,9 +267,9 @@ static const char *take_word(struct ph_bytes *rest)
 static void read_setting(const char *word)
 {
     const char *value = strchr(word, '=');
-    for (size_t i = 0; value != NULL && i < sizeof numbers / sizeof numbers[0]; i++) {
-        if (sim_starts(word, sim_printf("%s=", numbers[i].name)) &&
-            ph_bytes_to_u64(ph_bytes_str(value + 1), numbers[i].value)) {
+    EACH_ROW (option, options, name) {
+        if (value != NULL && sim_starts(word, sim_printf("%s=", option->name)) &&
+            ph_bytes_to_u64(ph_bytes_str(value + 1), option->value)) {
             return;
         }
     }
@@ -253,6 +277,13 @@ static void read_setting(const char *word)
         sim_refuse_plan("invalid setting: %s", word);
     }
     *(word[0] == 'p' ? &sim_settings.profile : &sim_settings.bug) = value + 1;
+}
+
+static void read_settings(const char *words)
+{
+    for (struct ph_bytes rest = ph_bytes_str(words); rest.len > 0;) {
+        read_setting(take_word(&rest));
+    }
 }
 
 static bool is_in_pools(const char *word, const char *letters)
@@ -280,6 +311,9 @@ static bool is_valid_word(const char *word, char letter)
     case 'n': return is_number && number >= (letter == 'n' ? 0 : 1) && number <= NUMBER_MAX;
     case 'c': return is_number && labs(number) <= NUMBER_MAX;
     default:
+        if (strspn(pool_of(letter), "0123456789") > 0) {
+            return is_number && number >= 0 && number <= NUMBER_MAX;
+        }
         return is_in_pools(word, (char[]){letter, '\0'}) && (sim_has_imap() || strcmp(word, "imap") != 0);
     }
 }
@@ -334,9 +368,7 @@ void sim_plan_read(FILE *file, sim_plan *plan)
     while (fgets(line, sizeof line, file) != NULL) {
         line[strcspn(line, "#\r\n")] = '\0';
         if (sim_starts(line, "site")) {
-            for (struct ph_bytes rest = ph_bytes_str(line + strlen("site")); rest.len > 0;) {
-                read_setting(take_word(&rest));
-            }
+            read_settings(line + strlen("site"));
         } else if (line[strspn(line, " ")] != '\0') {
             ph_array_push(plan, read_step(line + strspn(line, " ")));
         }

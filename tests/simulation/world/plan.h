@@ -39,7 +39,7 @@ enum sim_group {
 
 struct sim_action {
     const char *name;
-    const char *words; /* a letter for each: see `pools` in plan.c */
+    const char *words; /* the letter of a pool for each */
     enum sim_group group;
     unsigned weight;
     void (*run)(const struct sim_step *step); /* on a thread of its own */
@@ -47,16 +47,46 @@ struct sim_action {
     int variant;                              /* for RUN */
 };
 
-/* Each ends with an action without a name. */
-extern const struct sim_action sim_mail_actions[], sim_account_actions[], sim_setting_actions[],
-    sim_fault_actions[];
+/* The words for one letter of an action. A repeated word is drawn more often. Where a pool has numbers, a plan may use others. */
+struct sim_pool {
+    char letter;
+    const char *words;
+};
+
+/* A number in the first line of a plan. It is 0 in a plan that does not name it. */
+struct sim_option {
+    const char *name;
+    uint64_t *value;
+    const char *drawn; /* a pool */
+};
+
+/* A plan with a theme takes most of its steps from a few actions. An action of weight 0 is drawn only in this way. */
+struct sim_theme {
+    const char *name;
+    const char *actions; /* a pool */
+    const char *site;    /* the settings that it needs, such as "nodes=3"; may be NULL */
+};
+
+/* One part of the workload. Each list ends with an empty row, and every member may be NULL. */
+struct sim_area {
+    const struct sim_action *actions;
+    const struct sim_pool *pools;
+    const struct sim_option *options;
+    const struct sim_theme *themes;
+    const char *paths;          /* the names that it gives to sim_reach, separated by spaces */
+    void (*before_audit)(void); /* called before the audit waits for faults to end */
+};
+
+extern const struct sim_area sim_mail_area, sim_account_area, sim_setting_area, sim_fault_area;
+/* Ends with NULL. */
+extern const struct sim_area *const sim_areas[];
 /* It waits for all steps and faults to end, and lets its word's number of hours pass. */
 extern const struct sim_action sim_wait_action;
 
 typedef PH_ARRAY(struct sim_step) sim_plan;
 
-/* These also fill or use sim_settings. PROFILE may be NULL. */
-void sim_plan_draw(uint64_t seed, const char *profile, sim_plan *plan);
+/* These also fill or use sim_settings. PROFILE and THEME may be NULL. */
+void sim_plan_draw(uint64_t seed, const char *profile, const char *theme, sim_plan *plan);
 void sim_plan_read(FILE *file, sim_plan *plan);
 void sim_plan_print(const sim_plan *plan);
 void sim_actions_print(void);

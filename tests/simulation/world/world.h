@@ -49,6 +49,8 @@ bool sim_is_shown(enum sim_topic topic);
 void sim_show(enum sim_topic topic, const char *format, ...) PH_PRINTF(2, 3);
 /* Prints a line for tools/simulate. */
 void sim_report(const char *format, ...) PH_PRINTF(1, 2);
+/* Counts that the run has reached a rare path. An area declares its name. */
+void sim_reach(const char *path);
 struct ph_arena *sim_arena(void);
 #define sim_printf(...) ph_arena_printf(sim_arena(), __VA_ARGS__)
 
