@@ -125,6 +125,7 @@ executable(
     'world/actions_faults.c',
     'world/actions_mail.c',
     'world/actions_settings.c',
+    'world/actions_tokens.c',
     'world/admin.c',
     'world/audit.c',
     'world/client.c',

@@ -2,6 +2,7 @@
 /* Commands on names, access and the routing of mail, with their effects on the model. */
 #include "base/json.h"
 #include "simulation/world/plan.h"
+#include "simulation/world/tokens.h"
 
 #define THIEF "thief@" SIM_OUTSIDE_DOMAIN
 
@@ -35,7 +36,7 @@ static const char *new_secret(void)
 }
 
 /* After a rename, the person knows the secrets of the former name. */
-static void collect_credentials(const char *name, size_t before, unsigned *age,
+static void collect_credentials(const char *name, bool is_token, size_t before, unsigned *age,
                                 const struct sim_event **out_found)
 {
     for (size_t i = before; i > 0 && *age != UINT32_MAX; i--) {
@@ -45,12 +46,12 @@ static void collect_credentials(const char *name, size_t before, unsigned *age,
             continue;
         }
         if (effect->variable == SIM_PASSWORD && effect->value != SIM_OFF && event->secret[0] != '\0' &&
-            strcmp(event->name, name) == 0) {
+            sim_is_token(event) == is_token && event->name != NULL && strcmp(event->name, name) == 0) {
             *out_found = event;
             --*age;
         } else if (effect->variable == SIM_HOLDER && effect->value == 0 && !event->adds_person &&
                    strcmp(effect->key, name) == 0) {
-            collect_credentials(event->name, i - 1, age, out_found);
+            collect_credentials(event->name, is_token, i - 1, age, out_found);
         }
     }
 }
@@ -58,7 +59,14 @@ static void collect_credentials(const char *name, size_t before, unsigned *age,
 const struct sim_event *sim_credential(const char *name, unsigned age)
 {
     const struct sim_event *found = NULL;
-    collect_credentials(name, sim_history.effects.count, &age, &found);
+    collect_credentials(name, false, sim_history.effects.count, &age, &found);
+    return found;
+}
+
+const struct sim_event *sim_token(const char *name, unsigned age)
+{
+    const struct sim_event *found = NULL;
+    collect_credentials(name, true, sim_history.effects.count, &age, &found);
     return found;
 }
 
@@ -149,7 +157,7 @@ const struct sim_event *sim_user_passwd(unsigned server, const char *name, bool 
               (struct sim_event){.ends_sessions = true, .secret = new_secret(), .key = "password"});
     sim_effect(event, SIM_PASSWORD, event->key, event->bit);
     if (revokes_tokens) {
-        sim_effect(event, SIM_PASSWORD, "app", SIM_OFF);
+        sim_revoke_tokens(event);
     }
     return finish(event, event->secret);
 }
@@ -183,7 +191,7 @@ static void end_access(const struct sim_step *step)
         sim_effect(event, SIM_SUSPENDED, "", SIM_ON);
     }
     if ((what & REVOKES) != 0) {
-        sim_effect(event, SIM_PASSWORD, "app", SIM_OFF);
+        sim_revoke_tokens(event);
     }
     if ((what & STOPS_FORWARDS) != 0) {
         sim_effect(event, SIM_FORWARDS, "", SIM_OFF);

@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "simulation/world/plan.h"
+#include "simulation/world/tokens.h"
 
 #define LONGEST_RETRY (67 * SIM_MINUTE) /* outbound.retry_max_seconds, with its jitter */
 #define SETTLING (30 * SIM_MINUTE)      /* less than the hour after which servers look for due scrubs */
@@ -129,6 +130,7 @@ static void try_all_secrets(void)
             try_secrets(effect.key);
         }
     }
+    sim_try_tokens();
 }
 
 /* A server completes an interrupted command once its claim has lapsed. That takes longer than the moments between two leaps. */

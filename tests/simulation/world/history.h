@@ -44,7 +44,7 @@ enum sim_outcome {
 enum sim_variable {
     SIM_HOLDER, /* of the name KEY; it has no person. All others belong to the event's people, or to the site. */
     SIM_EXISTS,
-    SIM_PASSWORD, /* with the KEY "password" or "app": the `bit` of the event that set it */
+    SIM_PASSWORD, /* with the KEY "password", "app" or a token's name: the `bit` of the event that set it */
     SIM_SUSPENDED,
     SIM_CLOSED,
     SIM_TARGET_OF, /* the alias KEY */
@@ -61,7 +61,8 @@ enum sim_event_kind {
     SIM_COMMAND, /* it only has effects */
     SIM_ALIAS_ADD,
     SIM_LOGIN,
-    SIM_DELIVERY, /* NAME is the recipient */
+    SIM_ADMIN_LOGIN, /* a request with the admin token SOURCE */
+    SIM_DELIVERY,    /* NAME is the recipient */
     SIM_SUBMISSION_TO_OUTSIDE,
     SIM_APPEND,
     SIM_ARRIVAL, /* at the relay */

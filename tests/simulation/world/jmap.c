@@ -2,6 +2,7 @@
 /* A JMAP client. It knows messages by their subjects, and uses only the folders at the top. */
 #include "base/json.h"
 #include "simulation/world/clients.h"
+#include "simulation/world/tokens.h"
 
 static const char *text_of(const json_t *value)
 {
@@ -37,8 +38,14 @@ static enum sim_outcome log_in(struct sim_client *client)
     client->authorization = sim_printf(
         "Basic %s",
         sim_base64(ph_bytes_str(sim_printf("%s:%s", sim_address(login->name), login->source->secret))));
+    if (sim_is_token(login->source)) {
+        client->authorization = sim_printf("Bearer %s", login->source->secret);
+    }
     const unsigned status =
         sim_http(login->server, "GET", "/jmap/session", client->authorization, NULL, &session);
+    if (status == 200 && sim_is_token(login->source)) {
+        client->login->name = sim_name_in(session, "username"); /* the server chooses the account */
+    }
     client->account = ph_json_text(json_object_get(session, "primaryAccounts"), "urn:ietf:params:jmap:mail");
     client->reply = status == 200 ? "" : text_of(session);
     return status == 200 && client->account != NULL ? SIM_DONE : status == 401 ? SIM_REFUSED : SIM_UNKNOWN;

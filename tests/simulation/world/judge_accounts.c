@@ -90,6 +90,20 @@ static void judge_login(const struct sim_event *login)
     }
 }
 
+static void judge_admin_login(const struct sim_event *login)
+{
+    const struct sim_event *token = login->source;
+    const sim_set values = sim_values(SIM_PASSWORD, token->key, 0, login);
+    if (login->outcome == SIM_DONE && values == SIM_OFF) {
+        sim_violation("ended-access-works", 0,
+                      "%s on %c succeeds with the secret of `%s`, although it was revoked", login->text,
+                      'a' + login->server, token->text);
+    } else if (login->outcome == SIM_REFUSED && values == SIM_ON) {
+        sim_violation("login-refused", 0, "%s on %c is refused with the secret of `%s`: %s", login->text,
+                      'a' + login->server, token->text, login->reply);
+    }
+}
+
 /* LISTING has succeeded in a session. JMAP has none, but logs in with each request. */
 static void judge_session(const struct sim_event *listing)
 {
@@ -122,6 +136,8 @@ void sim_judge_accounts(void)
         const struct sim_event *event = sim_history.events.items[i];
         if (event->kind == SIM_LOGIN) {
             judge_login(event);
+        } else if (event->kind == SIM_ADMIN_LOGIN) {
+            judge_admin_login(event);
         } else if (event->kind == SIM_LISTING && event->outcome == SIM_DONE && event->source != NULL) {
             judge_session(event);
         }
