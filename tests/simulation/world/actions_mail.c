@@ -89,6 +89,28 @@ static void stay(const struct sim_step *step)
     with_client(step, 0, poll_inbox);
 }
 
+/* It fetches all mail again every few seconds, for the seconds of its second word. Then it deletes as many of the oldest as its third. */
+static void hold_maildrop(const struct sim_step *step)
+{
+    const struct sim_event *credential = sim_credential(step->words[0], 0);
+    struct sim_client client;
+    if (credential == NULL) {
+        return;
+    }
+    if (sim_client_open(&client, &sim_pop3, step->server, step->words[0], credential)) {
+        const int64_t end = sim_now() + sim_number(step->words[1]) * SIM_SECOND;
+        const struct sim_event *listing = sim_client_list(&client, "INBOX");
+        while (sim_now() < end && client.reply != NULL) {
+            sim_sleep(end - sim_now() < 2 * POLL_INTERVAL ? end - sim_now() : 2 * POLL_INTERVAL);
+            listing = sim_client_list(&client, "INBOX");
+        }
+        sim_client_delete_oldest(&client, listing, sim_number(step->words[2]));
+    } else if (sim_starts(client.reply, "-ERR [IN-USE]")) {
+        sim_reach("maildrop-in-use");
+    }
+    sim_client_close(&client);
+}
+
 static void change_folder_with(struct sim_client *client, const struct sim_step *step)
 {
     if (step->words[3] == NULL || strcmp(step->words[2], step->words[3]) != 0) {
@@ -102,9 +124,15 @@ static void change_folder(const struct sim_step *step)
     with_client(step, 0, change_folder_with);
 }
 
-/* The third word chooses among the messages of all folders, the newest first. A fourth is the target. */
+/* The third word chooses among the messages of all folders, the newest first. A fourth is the target or the flag. */
 static void change_message_with(struct sim_client *client, const struct sim_step *step)
 {
+    const bool names_flag = step->action->words[3] == 'B';
+    const char *target = names_flag ? NULL : step->words[3];
+    unsigned flag = 0;
+    while (names_flag && strcmp(sim_flags[flag].word, step->words[3]) != 0) {
+        flag++;
+    }
     const unsigned choice = sim_number(step->words[2]);
     for (size_t i = 0; i < client->folders.count; i++) {
         const char *folder = client->folders.items[(i + choice) % client->folders.count].name;
@@ -113,10 +141,10 @@ static void change_message_with(struct sim_client *client, const struct sim_step
         const struct sim_item *item =
             count == 0 ? NULL : &listing->items.items[count - 1 - choice / 2 % count];
         if (item != NULL && item->message != 0 && !item->is_notice &&
-            (step->words[3] == NULL || strcmp(step->words[3], folder) != 0)) {
+            (target == NULL || strcmp(target, folder) != 0)) {
             enum sim_change_kind kind = (enum sim_change_kind)step->action->variant;
-            kind = kind == SIM_FLAG && item->is_flagged ? SIM_UNFLAG : kind;
-            (void)sim_client_change(client, (struct sim_change){kind, folder, step->words[3], item});
+            kind = kind == SIM_FLAG && (item->flags & 1U << flag) != 0 ? SIM_UNFLAG : kind;
+            (void)sim_client_change(client, (struct sim_change){kind, folder, target, item, flag});
             return;
         }
     }
@@ -167,6 +195,7 @@ static void empty_as_admin(const struct sim_step *step)
         struct sim_event *event = begin_command(step, SIM_FOLDER_DELETION, step->words[1]);
         event->start = listing.start;
         event->items = listing.items;
+        event->folder = step->words[1];
         if (step->action->variant != 0) {
             sim_effect(event, SIM_FOLDER, step->words[1], SIM_OFF);
         }
@@ -179,6 +208,7 @@ static void change_as_admin(const struct sim_step *step, enum sim_event_kind kin
     if (item.message != 0 && !item.is_notice) {
         struct sim_event *event = begin_command(step, kind, sim_printf("%s --mailbox INBOX", item.id));
         event->message = item.message;
+        event->folder = kind == SIM_DELETION ? "INBOX" : NULL;
         (void)sim_admin_event(event, NULL);
     }
 }
@@ -223,6 +253,8 @@ static const struct sim_action actions[] = {
     {"move", "upni", SIM_MESSAGES, 10, change_message, .variant = SIM_MOVE},
     {"copy", "upni", SIM_MESSAGES, 5, change_message, .variant = SIM_DUPLICATE},
     {"flag", "upn", SIM_MESSAGES, 14, change_message, .variant = SIM_FLAG},
+    {"mark", "upnB", SIM_MESSAGES, 10, change_message, .variant = SIM_FLAG},
+    {"fetch", "uCD", SIM_MESSAGES, 6, hold_maildrop},
     {"append", "upi", SIM_MESSAGES, 6, change_folder, .variant = SIM_ADD},
     {"add-folder", "upf", SIM_MESSAGES, 4, change_folder, .variant = SIM_CREATE},
     {"admin-delete", "u", SIM_MESSAGES, 2, delete_as_admin, "message delete"},
@@ -245,4 +277,24 @@ static const struct sim_action actions[] = {
     {0},
 };
 
-const struct sim_area sim_mail_area = {.actions = actions};
+static const struct sim_pool pools[] = {
+    {'B', "flagged seen seen answered keyword keyword"},
+    {'C', "0 0 1 3 10 30"}, /* seconds in a POP3 session */
+    {'D', "0 1 2 5 100"},   /* messages to delete */
+    {0},
+};
+
+static const struct sim_theme themes[] = {
+    {"pop3",
+     "deliver deliver deliver deliver-burst deliver-burst fetch fetch fetch fetch fetch delete move cut"},
+    {"moves",
+     "deliver deliver add-folder add-folder move move move move copy copy copy delete delete mark read"},
+    {"flags", "deliver mark mark mark mark mark flag read read watch"},
+    {0},
+};
+
+const struct sim_area sim_mail_area = {
+    .actions = actions,
+    .pools = pools,
+    .themes = themes,
+    .paths = "move copy pop3-deletion pop3-deletion-of-several maildrop-in-use"};

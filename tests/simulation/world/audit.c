@@ -171,7 +171,8 @@ static accounts find_accounts(void)
 struct view {
     const char *folders, *messages, *inbox;
     const char *unmarked; /* the messages without \Deleted */
-    size_t count;         /* of all messages */
+    const char *flags;
+    size_t count; /* of all messages */
 };
 
 static void judge_folder(const struct sim_client *client, const struct sim_folder *folder,
@@ -222,7 +223,7 @@ static void judge_folder_names(const struct sim_client *client)
 static bool read_account(const struct account *account, const struct sim_protocol *protocol, unsigned server,
                          struct view *out_view)
 {
-    PH_ARRAY(const char *) words[4] = {0};
+    PH_ARRAY(const char *) words[5] = {0};
     struct sim_client client;
     bool is_usable = sim_client_open(&client, protocol, server, account->name, account->credential);
     if (!is_usable) {
@@ -248,6 +249,9 @@ static bool read_account(const struct account *account, const struct sim_protoco
             if (strcmp(folder->name, "INBOX") == 0) {
                 ph_array_push(&words[2], key);
             }
+            if (item->flags != 0) {
+                ph_array_push(&words[4], sim_printf("%s/%s!%x", folder->name, key, item->flags));
+            }
             if (!item->is_marked) {
                 ph_array_push(&words[3], sim_printf("%s/%s", folder->name, key));
             }
@@ -256,7 +260,8 @@ static bool read_account(const struct account *account, const struct sim_protoco
     if (is_usable && protocol == &sim_jmap) {
         judge_folder_names(&client);
     }
-    const char **texts[] = {&out_view->folders, &out_view->messages, &out_view->inbox, &out_view->unmarked};
+    const char **texts[] = {&out_view->folders, &out_view->messages, &out_view->inbox, &out_view->unmarked,
+                            &out_view->flags};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         *texts[i] = join(words[i].items, words[i].count);
         ph_array_fini(&words[i]);
@@ -293,11 +298,12 @@ static void compare(const struct account *account, const char *first, const char
 /* A message that is marked \Deleted but not expunged is in IMAP, POP3 and the quota. JMAP must hide it (RFC 8621 section 4.1.1). */
 static void audit_account(const struct account *account)
 {
-    struct view first = {"", "", "", ""};
+    struct view first = {"", "", "", "", ""};
+    const char *jmap_flags = ""; /* they differ from those of IMAP if a message has copies */
     for (unsigned server = 0; server < sim_settings.servers; server++) {
         struct view jmap;
         struct view pop3;
-        struct view imap = {"", "", "", ""};
+        struct view imap = {"", "", "", "", ""};
         if (!read_account(account, &sim_jmap, server, &jmap) ||
             !read_account(account, &sim_pop3, server, &pop3) ||
             (sim_has_imap() && !read_account(account, &sim_imap, server, &imap))) {
@@ -308,11 +314,14 @@ static void audit_account(const struct account *account)
         first = server == 0 ? *whole : first;
         compare(account, first.folders, jmap.folders, &sim_jmap, server);
         compare(account, first.unmarked, jmap.messages, &sim_jmap, server);
+        jmap_flags = server == 0 ? jmap.flags : jmap_flags;
+        compare(account, jmap_flags, jmap.flags, &sim_jmap, server);
         compare(account, first.inbox, pop3.inbox, &sim_pop3, server);
         if (sim_has_imap()) {
             compare(account, first.folders, imap.folders, &sim_imap, server);
             compare(account, first.messages, imap.messages, &sim_imap, server);
             compare(account, first.unmarked, imap.unmarked, &sim_imap, server);
+            compare(account, first.flags, imap.flags, &sim_imap, server);
         }
         const struct sim_answer quota =
             sim_admin(server, sim_printf("quota show %s", sim_address(account->name)), NULL);
@@ -412,6 +421,7 @@ void sim_audit(void)
     accounts all = find_accounts();
     sim_judge_listings(); /* before the audit excuses anybody */
     sim_judge_mail(sim_now());
+    sim_judge_service();
     for (size_t i = 0; i < all.count; i++) {
         struct account *account = &all.items[i];
         const struct sim_event *credential =

@@ -7,8 +7,8 @@ bool sim_client_open(struct sim_client *client, const struct sim_protocol *proto
 {
     const char *text = sim_printf("%s login of %s", protocol->name, name);
     *client = (struct sim_client){
-        protocol,
-        sim_begin((struct sim_event){SIM_LOGIN, text, .server = server, .name = name, .source = credential})};
+        protocol, sim_begin((struct sim_event){SIM_LOGIN, text, .server = server, .name = name,
+                                               .source = credential, .key = protocol->name})};
     const enum sim_outcome outcome = protocol->log_in(client);
     return sim_end(client->login, outcome, client->reply) && protocol->list_folders(client) == SIM_DONE;
 }
@@ -86,8 +86,8 @@ static void add_effects(struct sim_event *event, const struct sim_change *change
     case SIM_DUPLICATE: sim_possible_effect(event, SIM_FOLDER, change->target, SIM_ON); break;
     case SIM_FLAG:
     case SIM_UNFLAG:
-        sim_effect(event, SIM_FLAGGED, sim_message_key(event->message),
-                   change->kind == SIM_FLAG ? SIM_ON : SIM_OFF);
+        event->flag = 1U << change->flag;
+        event->sets_flag = change->kind == SIM_FLAG;
         break;
     case SIM_EXPUNGE: break;
     }
@@ -106,8 +106,8 @@ const struct sim_event *sim_client_change(struct sim_client *client, struct sim_
         [SIM_EXPUNGE] = {"delete", SIM_DELETION},
         [SIM_MOVE] = {"move", SIM_COPY},
         [SIM_DUPLICATE] = {"copy", SIM_COPY},
-        [SIM_FLAG] = {"flag", SIM_COMMAND},
-        [SIM_UNFLAG] = {"unflag", SIM_COMMAND},
+        [SIM_FLAG] = {"flag", SIM_FLAG_CHANGE},
+        [SIM_UNFLAG] = {"unflag", SIM_FLAG_CHANGE},
     };
     const struct sim_event *listing =
         change.kind == SIM_DESTROY ? sim_client_list(client, change.folder) : NULL;
@@ -122,12 +122,48 @@ const struct sim_event *sim_client_change(struct sim_client *client, struct sim_
         change.target != NULL ? " to " : "", change.target != NULL ? change.target : "");
     struct sim_event *event = begin(client, kinds[change.kind].kind, change.folder, what);
     event->message = change.item->message;
+    event->target = change.target;
+    event->is_move = change.kind == SIM_MOVE;
+    client->may_have_done_nothing = false;
     for (size_t i = 0; listing != NULL && i < listing->items.count; i++) {
         ph_array_push(&event->items, listing->items.items[i]);
     }
     event->start = listing != NULL ? listing->start : event->start;
     add_effects(event, &change);
     const enum sim_outcome outcome = client->protocol->change(client, &change);
-    (void)sim_end(event, outcome, client->reply);
+    event->may_do_nothing = client->may_have_done_nothing;
+    if (sim_end(event, outcome, client->reply) && !event->may_do_nothing && event->kind == SIM_COPY) {
+        sim_reach(event->is_move ? "move" : "copy");
+    }
     return event;
+}
+
+void sim_client_delete_oldest(struct sim_client *client, const struct sim_event *listing, size_t count)
+{
+    PH_ARRAY(struct sim_event *) marked = {0};
+    const struct sim_item *last = NULL;
+    for (size_t i = 0; listing->outcome == SIM_DONE && i < listing->items.count && i < count; i++) {
+        const struct sim_item *item = &listing->items.items[i];
+        if (item->message == 0 || item->is_notice) {
+            continue;
+        }
+        if (last != NULL && sim_pop3_mark(client, last)) {
+            ph_array_push(&marked,
+                          begin(client, SIM_DELETION, "INBOX", sim_printf("delete m%u", last->message)));
+            marked.items[marked.count - 1]->message = last->message;
+        }
+        last = item;
+    }
+    if (last != NULL) {
+        const struct sim_event *quit =
+            sim_client_change(client, (struct sim_change){SIM_EXPUNGE, "INBOX", NULL, last});
+        for (size_t i = 0; i < marked.count; i++) {
+            marked.items[i]->is_abandoned = quit->is_abandoned;
+            (void)sim_end(marked.items[i], quit->outcome == SIM_DONE ? SIM_DONE : SIM_UNKNOWN, quit->reply);
+        }
+        if (quit->outcome == SIM_DONE) {
+            sim_reach(marked.count > 0 ? "pop3-deletion-of-several" : "pop3-deletion");
+        }
+    }
+    ph_array_fini(&marked);
 }

@@ -61,12 +61,14 @@ struct sim_change {
     const char *folder;
     const char *target; /* a folder */
     const struct sim_item *item;
+    unsigned flag; /* a row of sim_flags */
 };
 
 struct sim_client {
     const struct sim_protocol *protocol;
     struct sim_event *login;
-    const char *reply; /* the latest */
+    const char *reply;          /* the latest */
+    bool may_have_done_nothing; /* in the latest change */
     PH_ARRAY(struct sim_folder) folders;
 
     struct sim_link link;
@@ -96,5 +98,9 @@ const struct sim_folder *sim_client_folder(const struct sim_client *client, cons
 const struct sim_event *sim_client_list(struct sim_client *client, const char *folder);
 /* Deleting a folder lists it first. */
 const struct sim_event *sim_client_change(struct sim_client *client, struct sim_change change);
+/* Deletes up to COUNT of the first messages of LISTING with one QUIT of POP3. */
+void sim_client_delete_oldest(struct sim_client *client, const struct sim_event *listing, size_t count);
+/* Sends DELE. It records no event, because nothing is deleted before QUIT. */
+bool sim_pop3_mark(struct sim_client *client, const struct sim_item *item);
 
 #endif

@@ -10,6 +10,12 @@ enum { PEOPLE_MAX = 62, LARGE_EVERY = 16, LARGE_LINES = 2500 };
 struct sim_history sim_history;
 _Thread_local const char *sim_current_action;
 static int64_t disturbed_until;
+static int64_t only_cut_since;
+
+const struct sim_flag sim_flags[] = {{"flagged", "\\Flagged", "$flagged"},
+                                     {"seen", "\\Seen", "$seen"},
+                                     {"answered", "\\Answered", "$answered"},
+                                     {"keyword", "urgent", "urgent"}};
 
 /* ---- Recording ---- */
 
@@ -22,6 +28,11 @@ static int64_t calm_from(void)
 bool sim_is_calm_since(int64_t time)
 {
     return calm_from() <= time;
+}
+
+bool sim_is_only_cut_since(int64_t time)
+{
+    return sim_is_calm_since(time) || only_cut_since <= time;
 }
 
 static void update_force(void)
@@ -41,6 +52,11 @@ static void update_force(void)
 void sim_disturb(int64_t until)
 {
     update_force();
+    if (sim_current_action == NULL || strcmp(sim_current_action, "cut") != 0) {
+        only_cut_since = SIM_NEVER;
+    } else if (only_cut_since == SIM_NEVER && sim_is_calm_since(sim_now())) {
+        only_cut_since = calm_from();
+    }
     disturbed_until = until > disturbed_until ? until : disturbed_until;
 }
 
@@ -51,7 +67,9 @@ struct sim_event *sim_begin(struct sim_event given)
     event->action = sim_current_action;
     event->start = sim_now();
     event->end = event->in_force = SIM_NEVER;
+    event->quit_at = event->closed_at = SIM_NEVER;
     event->is_audit = sim_history.is_auditing;
+    event->process = sim_server_is_ready(event->server) ? sim_server(event->server) : NULL;
     if (event->adds_person && people == PEOPLE_MAX) {
         sim_abort("a plan can add at most %d users", PEOPLE_MAX);
     }
@@ -70,12 +88,17 @@ bool sim_end(struct sim_event *event, enum sim_outcome outcome, const char *repl
     event->reply = reply != NULL ? reply : "no reply";
     event->is_calm = sim_is_calm_since(event->start - SIM_GRACE);
     event->is_complete = sim_cassandra_incomplete_until() <= event->start - SIM_GRACE;
+    event->calm_since = calm_from();
+    event->is_only_cut = sim_is_only_cut_since(event->start - SIM_GRACE);
+    if (!sim_server_is_ready(event->server) || event->process != sim_server(event->server)) {
+        event->process = NULL;
+    }
     if (sim_is_shown(SIM_SHOW_STEPS)) {
         const char *items = "";
         for (size_t i = 0; i < event->items.count; i++) {
             const struct sim_item *item = &event->items.items[i];
             items = sim_printf("%s %sm%u%s", items, item->is_notice ? "notice:" : "", item->message,
-                               item->is_flagged ? "!" : "");
+                               item->flags != 0 ? sim_printf("!%x", item->flags) : "");
         }
         sim_show(SIM_SHOW_STEPS, "  %c: %s: %s (%.3f s)%s %.160s", 'a' + event->server, event->text,
                  names[outcome], (double)(event->end - event->start) / SIM_SECOND, items,
@@ -156,6 +179,18 @@ bool sim_is_before(const struct sim_event *first, const struct sim_event *second
 {
     return first->in_force <= second->start ||
            (first->outcome == SIM_DONE && first->server == second->server && first->end < second->start);
+}
+
+bool sim_is_visible(const struct sim_event *first, const struct sim_event *second, int64_t time)
+{
+    const bool is_local = first->server % SIM_DATACENTERS == second->server % SIM_DATACENTERS;
+    return first->outcome == SIM_DONE &&
+           (first->in_force <= time || (is_local && first->end <= time && second->is_complete));
+}
+
+const struct sim_event *sim_event_at(size_t index)
+{
+    return index < sim_history.events.count ? sim_history.events.items[index] : NULL;
 }
 
 /* A rename that is already done succeeds again without doing anything. */

@@ -53,7 +53,6 @@ enum sim_variable {
     SIM_FILES,
     SIM_BLOCKS,
     SIM_FOLDER,
-    SIM_FLAGGED, /* the message KEY */
     SIM_SETTING,
 };
 
@@ -71,15 +70,22 @@ enum sim_event_kind {
     SIM_COPY, /* or a move, or a restore */
     SIM_FOLDER_DELETION,
     SIM_FOLDER_RENAME,
+    SIM_FLAG_CHANGE,
     SIM_QUEUE_DELETION,
 };
+
+enum { SIM_FLAG_COUNT = 4 };
+/* Three system flags and a keyword. A set of flags has one bit for each row. */
+extern const struct sim_flag {
+    const char *word, *imap, *jmap;
+} sim_flags[SIM_FLAG_COUNT];
 
 /* A message as a client sees it. */
 struct sim_item {
     unsigned message; /* 0: not known */
     bool is_notice;   /* a bounce or an automatic reply, which may quote MESSAGE */
     bool is_damaged;
-    bool is_flagged;
+    unsigned flags;
     bool is_marked; /* IMAP shows it as \Deleted */
     const char *id; /* UID, UIDL or JMAP id */
     uint64_t modseq;
@@ -97,6 +103,10 @@ struct sim_event {
     bool is_complete;    /* in that time, no replica lacked a write for good */
     bool changes_access; /* it has an effect on a variable before SIM_FILES */
     bool is_audit;
+    int64_t calm_since;                /* when the last fault before its end ceased to have an effect */
+    bool is_only_cut;                  /* it is calm, apart from cuts of the link */
+    const struct sim_process *process; /* NULL unless its server was ready from its start to its end */
+    bool is_abandoned; /* its client has closed the connection without waiting for the reply */
 
     /* Its people are BIT if it adds one, those of the event SOURCE, or the holders of NAME. */
     const char *name;
@@ -114,6 +124,11 @@ struct sim_event {
     bool is_spam;
     bool has_strayed; /* its message is reported to have reached the wrong person */
     const char *folder;
+    const char *target; /* the folder that a copy or move is for, or the new name; NULL: not known */
+    bool is_move;
+    bool may_do_nothing; /* although it has succeeded */
+    unsigned flag;       /* the bit that it changes */
+    bool sets_flag;
     const char *folder_id;
     uint64_t uid_validity, uid_next, highest_modseq;
     PH_ARRAY(struct sim_item) items;
@@ -121,6 +136,12 @@ struct sim_event {
     unsigned replies_to; /* the message that an automatic reply answers */
     unsigned confirms;   /* the message that a success report is about */
     bool wants_report;
+
+    /* Of a POP3 login: */
+    int64_t quit_at, closed_at;
+    bool kept_lock; /* nothing has happened until QUIT that lets a lock lapse */
+    /* Of a POP3 listing, whose `start` is that of the login: */
+    int64_t fetched_from;
 };
 
 struct sim_effect {
@@ -156,6 +177,8 @@ void sim_possible_effect(const struct sim_event *event, enum sim_variable variab
 void sim_disturb(int64_t until);
 /* Reports whether no fault has had an effect since TIME. */
 bool sim_is_calm_since(int64_t time);
+/* The same, apart from cuts of the link. */
+bool sim_is_only_cut_since(int64_t time);
 
 /* Returns the text of message NUMBER. */
 const char *sim_message_text(unsigned number);
@@ -173,6 +196,21 @@ sim_set sim_values(enum sim_variable variable, const char *key, sim_set person,
 /* Reports whether SECOND must have seen FIRST. */
 bool sim_is_before(const struct sim_event *first, const struct sim_event *second);
 
+/* Reports whether FIRST has succeeded, and was in force on the server of SECOND at TIME. In its own datacenter, that is from its reply. */
+bool sim_is_visible(const struct sim_event *first, const struct sim_event *second, int64_t time);
+/* Returns NULL after the last event. */
+const struct sim_event *sim_event_at(size_t index);
+
+static inline bool sim_has_profile(const char *profile)
+{
+    return strcmp(sim_settings.profile, profile) == 0;
+}
+
+static inline bool sim_uses(const struct sim_event *event, const char *protocol)
+{
+    return event->key != NULL && strcmp(event->key, protocol) == 0;
+}
+
 /* Prints a violation once for each KIND and PEOPLE (0: anybody), with the actions that may have changed something for them.
  * Returns false if they are excused. */
 bool sim_violation(const char *kind, sim_set people, const char *format, ...) PH_PRINTF(3, 4);
@@ -181,6 +219,9 @@ bool sim_violation(const char *kind, sim_set people, const char *format, ...) PH
 
 void sim_judge_accounts(void);
 void sim_judge_listings(void);
+void sim_judge_service(void);
+/* Checks the folders, flags and ids of a message that is certainly for PERSON. */
+void sim_judge_places(const struct sim_event *origin, sim_set person);
 /* AUDIT_START is when the audit began whose listings show all mail. */
 void sim_judge_mail(int64_t audit_start);
 

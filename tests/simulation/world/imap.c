@@ -62,6 +62,15 @@ static void find_number(const char *line, const char *prefix, uint64_t *out_numb
     *out_number = found != NULL ? strtoull(found + strlen(prefix), NULL, 10) : *out_number;
 }
 
+static unsigned flags_in(const char *line)
+{
+    unsigned flags = 0;
+    for (unsigned i = 0; i < SIM_FLAG_COUNT; i++) {
+        flags |= strcasestr(line, sim_flags[i].imap) != NULL ? 1U << i : 0;
+    }
+    return flags;
+}
+
 static enum sim_outcome log_in(struct sim_client *client)
 {
     const struct sim_event *login = client->login;
@@ -149,8 +158,7 @@ static enum sim_outcome list(struct sim_client *client, struct sim_event *listin
     for (size_t i = 0; outcome == SIM_DONE && i < found.count; i++) {
         const char *line = found.items[i].line;
         uint64_t uid = 0;
-        struct sim_item item = {.is_flagged = strstr(line, "\\Flagged") != NULL,
-                                .is_marked = strstr(line, "\\Deleted") != NULL};
+        struct sim_item item = {.flags = flags_in(line), .is_marked = strstr(line, "\\Deleted") != NULL};
         find_number(line, "UID ", &uid);
         find_number(line, "MODSEQ (", &item.modseq);
         item.id = sim_printf("%llu", (unsigned long long)uid);
@@ -174,6 +182,19 @@ static enum sim_outcome store(struct sim_client *client, const char *uid, const 
     return outcome == SIM_DONE && !has_effect ? SIM_UNKNOWN : outcome;
 }
 
+static enum sim_outcome copy(struct sim_client *client, const char *verb, const struct sim_change *what)
+{
+    responses found = {0};
+    const enum sim_outcome outcome =
+        ask(client, sim_printf("UID %s %s \"%s\"", verb, what->item->id, what->target), &found);
+    client->may_have_done_nothing = !sim_starts(client->reply, "OK [COPYUID ");
+    for (size_t i = 0; i < found.count; i++) {
+        client->may_have_done_nothing &= !sim_starts(found.items[i].line, "* OK [COPYUID ");
+    }
+    ph_array_fini(&found);
+    return outcome;
+}
+
 static enum sim_outcome change(struct sim_client *client, const struct sim_change *what)
 {
     const char *uid = what->item->id;
@@ -192,10 +213,10 @@ static enum sim_outcome change(struct sim_client *client, const struct sim_chang
         const enum sim_outcome outcome = store(client, uid, "+FLAGS (\\Deleted)");
         return outcome == SIM_DONE ? ask(client, sim_printf("UID EXPUNGE %s", uid), NULL) : outcome;
     }
-    case SIM_MOVE: return ask(client, sim_printf("UID MOVE %s \"%s\"", uid, what->target), NULL);
-    case SIM_DUPLICATE: return ask(client, sim_printf("UID COPY %s \"%s\"", uid, what->target), NULL);
-    case SIM_FLAG: return store(client, uid, "+FLAGS (\\Flagged)");
-    case SIM_UNFLAG: return store(client, uid, "-FLAGS (\\Flagged)");
+    case SIM_MOVE: return copy(client, "MOVE", what);
+    case SIM_DUPLICATE: return copy(client, "COPY", what);
+    case SIM_FLAG: return store(client, uid, sim_printf("+FLAGS (%s)", sim_flags[what->flag].imap));
+    case SIM_UNFLAG: return store(client, uid, sim_printf("-FLAGS (%s)", sim_flags[what->flag].imap));
     }
     return SIM_UNKNOWN;
 }

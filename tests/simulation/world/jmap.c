@@ -65,6 +65,15 @@ static enum sim_outcome list_folders(struct sim_client *client)
     return found != NULL ? SIM_DONE : SIM_UNKNOWN;
 }
 
+static unsigned flags_of(const json_t *email)
+{
+    unsigned flags = 0;
+    for (unsigned i = 0; i < SIM_FLAG_COUNT; i++) {
+        flags |= ph_json_flag(json_object_get(email, "keywords"), sim_flags[i].jmap) ? 1U << i : 0;
+    }
+    return flags;
+}
+
 static enum sim_outcome list(struct sim_client *client, struct sim_event *listing)
 {
     const struct sim_folder *folder = sim_client_folder(client, listing->folder);
@@ -84,7 +93,7 @@ static enum sim_outcome list(struct sim_client *client, struct sim_event *listin
         const json_t *email = json_array_get(found, i);
         struct sim_item item = sim_identify_subject(ph_json_text(email, "subject"));
         item.id = ph_json_text(email, "id");
-        item.is_flagged = ph_json_flag(json_object_get(email, "keywords"), "$flagged");
+        item.flags = flags_of(email);
         ph_array_push(&listing->items, item);
     }
     return found != NULL ? SIM_DONE : SIM_UNKNOWN;
@@ -155,7 +164,8 @@ static enum sim_outcome change(struct sim_client *client, const struct sim_chang
         return update(client, "Email/set", id, sim_printf("'mailboxIds/%s':true", target->id));
     default:
         return update(client, "Email/set", id,
-                      what->kind == SIM_FLAG ? "'keywords/$flagged':true" : "'keywords/$flagged':null");
+                      sim_printf("'keywords/%s':%s", sim_flags[what->flag].jmap,
+                                 what->kind == SIM_FLAG ? "true" : "null"));
     }
 }
 

@@ -41,11 +41,10 @@ static bool may_have_left(const struct sim_item *item, const struct sim_event *l
 /* A change is visible a moment before it gets its MODSEQ. */
 static bool may_be_changing(const struct sim_item *item, const struct sim_event *listing)
 {
-    const char *key = sim_message_key(item->message);
-    for (size_t i = 0; i < sim_history.effects.count; i++) {
-        const struct sim_effect *effect = &sim_history.effects.items[i];
-        if (effect->variable == SIM_FLAGGED && strcmp(effect->key, key) == 0 &&
-            effect->event->start < listing->end && effect->event->in_force > listing->start) {
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if (event->kind == SIM_FLAG_CHANGE && event->message == item->message &&
+            event->start < listing->end && event->in_force > listing->start) {
             return true;
         }
     }
@@ -73,7 +72,7 @@ static void compare(const struct sim_event *earlier, const struct sim_event *lat
                           (unsigned long long)earlier->uid_next);
         }
         if (has_order && then != NULL && later->is_calm && later->highest_modseq != 0 &&
-            now->is_flagged != then->is_flagged && now->modseq <= earlier->highest_modseq &&
+            now->flags != then->flags && now->modseq <= earlier->highest_modseq &&
             !may_be_changing(now, later)) {
             sim_violation(
                 "change-without-modseq", later->people,
@@ -81,6 +80,30 @@ static void compare(const struct sim_event *earlier, const struct sim_event *lat
                 later->text, 'a' + later->server, now->id, (unsigned long long)earlier->highest_modseq,
                 'a' + earlier->server, (unsigned long long)now->modseq);
         }
+    }
+}
+
+/* A folder that is deleted or renamed leaves its name to another one. */
+static bool may_be_another_folder(const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; strcmp(listing->folder, "INBOX") != 0 && (event = sim_event_at(i)) != NULL; i++) {
+        if ((event->kind == SIM_FOLDER_DELETION || event->kind == SIM_FOLDER_RENAME) &&
+            event->start < listing->end && (event->people & listing->people) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void judge_validity(const struct sim_event *earlier, const struct sim_event *later)
+{
+    if (earlier->uid_validity != later->uid_validity && !may_be_another_folder(later) &&
+        !may_be_another_folder(earlier) && earlier->is_complete && later->is_complete &&
+        sim_values(SIM_EXISTS, "", later->people, later) == SIM_ON) {
+        sim_violation("id-changed", later->people, "%s has UIDVALIDITY %llu on %c, and had %llu on %c",
+                      later->text, (unsigned long long)later->uid_validity, 'a' + later->server,
+                      (unsigned long long)earlier->uid_validity, 'a' + earlier->server);
     }
 }
 
@@ -95,9 +118,12 @@ void sim_judge_listings(void)
         for (size_t k = listings.count, compared = 0; k > 0 && compared < COMPARED_MAX; k--) {
             const struct sim_event *earlier = listings.items[k - 1];
             const bool is_imap = strcmp(later->key, "imap") == 0;
-            if (earlier->people == later->people && strcmp(earlier->key, later->key) == 0 &&
-                (!is_imap || (strcmp(earlier->folder, later->folder) == 0 &&
-                              earlier->uid_validity == later->uid_validity))) {
+            if (earlier->people != later->people || !sim_uses(earlier, later->key) ||
+                (is_imap && strcmp(earlier->folder, later->folder) != 0)) {
+                continue;
+            }
+            judge_validity(earlier, later);
+            if (earlier->uid_validity == later->uid_validity) {
                 compare(earlier, later);
                 compared++;
             }

@@ -4,11 +4,6 @@
 
 enum { ALIAS_DEPTH_MAX = 3 };
 
-static const struct sim_event *event_at(size_t index)
-{
-    return index < sim_history.events.count ? sim_history.events.items[index] : NULL;
-}
-
 /* ---- Recipients ---- */
 
 /* The forward of a user who has left is the administrator's. A removal ends the suspension before the forwards. */
@@ -111,7 +106,7 @@ static bool is_copy_of(const struct sim_event *event, const struct sim_event *or
 static bool was_copied(const struct sim_event *origin, sim_set people, const struct sim_event *listing)
 {
     const struct sim_event *event;
-    for (size_t i = 0; (event = event_at(i)) != NULL && event->start < listing->end; i++) {
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL && event->start < listing->end; i++) {
         if (is_copy_of(event, origin, people)) {
             return true;
         }
@@ -126,7 +121,7 @@ static bool may_take(const struct sim_event *deletion, const struct sim_event *o
     const int64_t until = deletion->outcome == SIM_DONE ? deletion->end : deletion->in_force;
     bool takes = has_item(deletion, origin->message, false) || has_item(deletion, origin->message, true);
     const struct sim_event *event;
-    for (size_t i = 0; !takes && (event = event_at(i)) != NULL && event->start <= until; i++) {
+    for (size_t i = 0; !takes && (event = sim_event_at(i)) != NULL && event->start <= until; i++) {
         takes = (event->in_force > deletion->start || !deletion->is_calm) &&
                 (event == origin || is_copy_of(event, origin, people) ||
                  may_have_happened(event, SIM_FOLDER_RENAME, people));
@@ -137,7 +132,7 @@ static bool may_take(const struct sim_event *deletion, const struct sim_event *o
 static bool may_be_deleted(const struct sim_event *origin, sim_set people, const struct sim_event *now)
 {
     const struct sim_event *event;
-    for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
         if ((may_have_happened(event, SIM_DELETION, people) && event->message == origin->message) ||
             (may_have_happened(event, SIM_FOLDER_DELETION, people) && may_take(event, origin, people))) {
             return true;
@@ -159,7 +154,7 @@ static bool may_be_replaced(const struct sim_event *deletion)
     const struct sim_event *event;
     unsigned renames = 0;
     unsigned others = 0;
-    for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
         if (event->outcome != SIM_REFUSED && event->start < deletion->end &&
             event->in_force > deletion->start) {
             renames += event->kind == SIM_FOLDER_RENAME && (event->people & deletion->people) != 0 ? 1 : 0;
@@ -175,13 +170,13 @@ static bool may_be_replaced(const struct sim_event *deletion)
 static void judge_shown_again(const struct sim_event *listing, const struct sim_event *origin)
 {
     const struct sim_event *event;
-    for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
         const bool has_deleted = event->kind == SIM_DELETION
                                      ? event->message == origin->message
                                      : event->kind == SIM_FOLDER_DELETION &&
                                            has_item(event, origin->message, false) && !may_be_replaced(event);
-        if (has_deleted && event->outcome == SIM_DONE && event->people == listing->people &&
-            event->in_force <= listing->start && !was_copied(origin, listing->people, listing)) {
+        if (has_deleted && event->people == listing->people &&
+            sim_is_visible(event, listing, listing->start) && !was_copied(origin, listing->people, listing)) {
             sim_violation(listing->is_audit ? "deleted-mail-returns" : "deleted-mail-listed", listing->people,
                           "%s on %c has m%u after `%s` on %c", listing->text, 'a' + listing->server,
                           origin->message, event->text, 'a' + event->server);
@@ -248,7 +243,6 @@ struct sighting {
     const struct sim_event *audit; /* any of its listings; NULL: the person has none */
     unsigned copies;
     bool is_in_inbox;
-    bool is_flagged;
     bool has_notice;
 };
 
@@ -257,7 +251,7 @@ static struct sighting look_for(unsigned message, sim_set person, int64_t audit_
 {
     struct sighting found = {0};
     const struct sim_event *listing;
-    for (size_t i = 0; (listing = event_at(i)) != NULL; i++) {
+    for (size_t i = 0; (listing = sim_event_at(i)) != NULL; i++) {
         if (listing->kind != SIM_LISTING || listing->start < audit_start || listing->server != 0 ||
             (listing->people & person) == 0 || strcmp(listing->key, sim_has_imap() ? "imap" : "jmap") != 0) {
             continue;
@@ -269,7 +263,6 @@ static struct sighting look_for(unsigned message, sim_set person, int64_t audit_
             if (listing->items.items[k].message == message && !listing->items.items[k].is_notice) {
                 found.copies++;
                 found.is_in_inbox |= strcmp(listing->folder, "INBOX") == 0;
-                found.is_flagged |= listing->items.items[k].is_flagged;
             }
         }
     }
@@ -278,13 +271,9 @@ static struct sighting look_for(unsigned message, sim_set person, int64_t audit_
 
 static void judge_only_copy(const struct sim_event *origin, sim_set person, struct sighting found)
 {
-    const sim_set flagged = sim_values(SIM_FLAGGED, sim_message_key(origin->message), person, found.audit);
     if (found.copies > 1) {
         sim_violation("mail-duplicated", person, "%s has m%u %u times", found.audit->source->name,
                       origin->message, found.copies);
-    } else if ((flagged & (found.is_flagged ? SIM_ON : SIM_OFF)) == 0) {
-        sim_violation("flag-lost", person, "m%u of %s is %sflagged", origin->message,
-                      found.audit->source->name, found.is_flagged ? "" : "not ");
     }
     if (origin->kind == SIM_DELIVERY && found.is_in_inbox && origin->is_calm &&
         sim_values(SIM_FILES, "", person, origin) == SIM_ON) {
@@ -305,7 +294,7 @@ static bool is_settled_outside(const struct sim_event *origin, const struct sim_
                                int64_t audit_start)
 {
     const struct sim_event *event;
-    for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
         if ((event->kind == SIM_ARRIVAL && event->message == origin->message) ||
             (event->kind == SIM_QUEUE_DELETION && event->outcome != SIM_REFUSED &&
              event->in_force > origin->start)) {
@@ -333,6 +322,9 @@ static void judge_fate(const struct sim_event *origin, struct sim_recipients to,
     for (sim_set left = to.possible & ~SIM_OUTSIDE; left != 0;) {
         const sim_set person = sim_take(&left);
         const struct sighting found = look_for(origin->message, person, audit_start);
+        if (to.is_certain && origin->outcome != SIM_REFUSED && !origin->has_strayed) {
+            sim_judge_places(origin, person);
+        }
         missing |=
             found.audit != NULL && found.copies == 0 && !may_be_deleted(origin, person, &now) ? person : 0;
         if (found.copies > 0 && to.is_certain && found.audit->people == person &&
@@ -363,7 +355,7 @@ static void judge_report(const struct sim_event *origin, struct sim_recipients t
     bool is_owed = origin->outcome == SIM_DONE && to.is_certain && sim_is_one(to.possible) &&
                    to.forwarders == 0 && sim_values(SIM_SUSPENDED, "", to.possible, origin) == SIM_OFF;
     const struct sim_event *event;
-    for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
         if (event->confirms == origin->message && origin->outcome == SIM_REFUSED) {
             sim_violation("refusal-had-effect", 0, "`%s` was refused, but is reported as delivered",
                           origin->text);
@@ -422,7 +414,7 @@ static void judge_arrival(const struct sim_event *arrival)
 void sim_judge_mail(int64_t audit_start)
 {
     const struct sim_event *event;
-    for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
         for (size_t k = 0; event->kind == SIM_LISTING && k < event->items.count; k++) {
             judge_item(event, &event->items.items[k]);
         }
@@ -436,7 +428,7 @@ void sim_judge_mail(int64_t audit_start)
             judge_reply(event);
         }
     }
-    for (size_t i = 0; (event = event_at(i)) != NULL; i++) {
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
         if (event->kind == SIM_DELIVERY) {
             judge_delivery(event, sim_recipients_of(event));
         }

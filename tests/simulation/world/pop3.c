@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A POP3 client. Its only change is a deletion, which ends the session. */
+/* A POP3 client. Its only change is a deletion, which ends the session. It can mark further messages before. */
 #include <stdlib.h>
 
 #include "simulation/world/clients.h"
@@ -34,6 +34,7 @@ static enum sim_outcome list_folders(struct sim_client *client)
 static enum sim_outcome list(struct sim_client *client, struct sim_event *listing)
 {
     const char *rest = ask(client, "UIDL") == SIM_DONE ? sim_link_dotted(&client->link) : NULL;
+    listing->fetched_from = listing->start;
     listing->start = client->login->start; /* the list is that of the login */
     while (rest != NULL && rest[0] != '\0') {
         char *id;
@@ -53,16 +54,38 @@ static enum sim_outcome list(struct sim_client *client, struct sim_event *listin
     return rest != NULL ? SIM_DONE : SIM_UNKNOWN;
 }
 
+/* The pause of another server does not endanger this session's lock. */
+static enum sim_outcome quit(struct sim_client *client)
+{
+    struct sim_event *login = client->login;
+    const int64_t since = login->start - SIM_GRACE;
+    const struct sim_process *process = login->process;
+    if (login->quit_at == SIM_NEVER) {
+        login->quit_at = sim_now();
+        login->kept_lock = process == sim_server(login->server) && sim_server_is_ready(login->server) &&
+                           process->paused_until <= since && sim_cassandra_incomplete_until() <= since &&
+                           (sim_cassandra_disturbed_until() <= since ||
+                            (sim_is_only_cut_since(since) && !sim_has_profile("lwt")));
+    }
+    const enum sim_outcome outcome = ask(client, "QUIT");
+    login->kept_lock &= login->closed_at != SIM_NEVER || outcome == SIM_DONE;
+    login->closed_at = sim_now();
+    return outcome;
+}
+
+bool sim_pop3_mark(struct sim_client *client, const struct sim_item *item)
+{
+    return ask(client, sim_printf("DELE %llu", (unsigned long long)item->modseq)) == SIM_DONE;
+}
+
 static enum sim_outcome change(struct sim_client *client, const struct sim_change *what)
 {
-    return ask(client, sim_printf("DELE %llu", (unsigned long long)what->item->modseq)) == SIM_DONE
-               ? ask(client, "QUIT")
-               : SIM_REFUSED;
+    return sim_pop3_mark(client, what->item) ? quit(client) : SIM_REFUSED;
 }
 
 static void close_link(struct sim_client *client)
 {
-    (void)ask(client, "QUIT");
+    (void)quit(client);
     sim_link_close(&client->link);
 }
 

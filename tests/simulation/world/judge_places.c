@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Checks every listing against the folders, flags and ids that one message of one person can have at that time. A folder must show the
+ * message if something has put it there, and nothing can have taken it out since. It shows at most one copy for each event that may
+ * have put one there, less those that were removed.
+ */
+#include "simulation/world/history.h"
+
+#define HOLD_BACK (35 * SIM_SECOND) /* in profile lwt, of a message after a UID that is not used yet */
+
+struct life {
+    const struct sim_event *origin;
+    sim_set person;
+    const char *first_folder;                   /* NULL: not known */
+    PH_ARRAY(const struct sim_event *) changes; /* of the message or of the person's folders */
+    PH_ARRAY(const struct sim_event *) named;   /* listings that first showed it in a protocol and folder */
+};
+
+static bool is_inbox(const char *folder)
+{
+    return strcmp(folder, "INBOX") == 0;
+}
+
+/* A client chooses the message and the folder from what it has read since its login. */
+static int64_t chosen_at(const struct sim_event *event)
+{
+    return event->source != NULL ? event->source->start : event->start - SIM_GRACE;
+}
+
+static bool precedes(const struct sim_event *first, const struct sim_event *second)
+{
+    return first->in_force <= chosen_at(second) || sim_is_visible(first, second, chosen_at(second));
+}
+
+/* Returns NULL after the last change, and skips those that began after LISTING. */
+static const struct sim_event *next_change(const struct life *life, const struct sim_event *listing,
+                                           size_t *at)
+{
+    while (*at < life->changes.count) {
+        const struct sim_event *event = life->changes.items[(*at)++];
+        if (event->start <= listing->end) {
+            return event;
+        }
+    }
+    return NULL;
+}
+
+static bool has_renames(const struct life *life, const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
+        if (event->kind == SIM_FOLDER_RENAME) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether FOLDER (NULL: any) can be the folder of LISTING. INBOX is never renamed. */
+static bool may_be_listed(const struct life *life, const char *folder, const struct sim_event *listing)
+{
+    return folder == NULL || strcmp(folder, listing->folder) == 0 ||
+           (!is_inbox(folder) && !is_inbox(listing->folder) && has_renames(life, listing));
+}
+
+static bool is_certain(const struct life *life, const struct sim_event *event)
+{
+    return event->outcome == SIM_DONE && !event->may_do_nothing && event->people == life->person;
+}
+
+/* ---- What a listing must show ---- */
+
+/* A deletion that fails can leave \Deleted, which a copy inherits and which hides the message from JMAP. */
+static bool may_undo(const struct life *life, const struct sim_event *event, const struct sim_event *placing,
+                     const struct sim_event *listing)
+{
+    const bool is_earlier =
+        placing != life->origin ? precedes(event, placing) : event->in_force <= placing->start;
+    const bool is_concurrent = !is_earlier && placing != life->origin && !precedes(placing, event);
+    const bool is_here = may_be_listed(life, event->folder, listing);
+    switch (event->kind) {
+    case SIM_DELETION:
+        return event->outcome != SIM_DONE || is_concurrent ||
+               (!is_earlier &&
+                (is_here || sim_uses(event, "jmap") ||
+                 (sim_uses(listing, "jmap") && !sim_is_visible(event, listing, listing->start))));
+    case SIM_COPY: return !is_earlier && is_here && (event->is_move || event->message == 0);
+    case SIM_FOLDER_DELETION: return event->in_force > chosen_at(placing) && (is_here || is_concurrent);
+    case SIM_FOLDER_RENAME: return event->in_force > chosen_at(placing) && !is_inbox(listing->folder);
+    default: return false;
+    }
+}
+
+static bool holds(const struct life *life, const struct sim_event *placing, const char *folder,
+                  const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    bool is_there = folder != NULL && strcmp(folder, listing->folder) == 0 &&
+                    sim_is_visible(placing, listing, listing->start);
+    for (size_t at = 0; is_there && (event = next_change(life, listing, &at)) != NULL;) {
+        is_there = event == placing || !may_undo(life, event, placing, listing);
+    }
+    return is_there;
+}
+
+/* Returns the event because of which LISTING must show the message, or NULL. */
+static const struct sim_event *find_placing(const struct life *life, const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
+        if (event->kind == SIM_COPY && is_certain(life, event) &&
+            holds(life, event, event->target, listing)) {
+            return event;
+        }
+    }
+    return holds(life, life->origin, life->first_folder, listing) ? life->origin : NULL;
+}
+
+/* In profile deferred, new mail gets its UID only while every datacenter responds. */
+static bool may_lack_uid(const struct sim_event *placing, const struct sim_event *listing)
+{
+    if (!sim_uses(listing, "imap") || !sim_has_profile("lwt")) {
+        return sim_uses(listing, "imap") && !listing->is_calm;
+    }
+    bool is_held_back = listing->calm_since > listing->start - HOLD_BACK;
+    const struct sim_event *event;
+    for (size_t i = 0; !is_held_back && (event = sim_event_at(i)) != NULL; i++) {
+        const bool takes_uid = event->kind == SIM_DELIVERY || event->kind == SIM_APPEND ||
+                               event->kind == SIM_COPY || event->kind == SIM_SUBMISSION_TO_OUTSIDE;
+        is_held_back = takes_uid && event != placing && event->start <= placing->end &&
+                       event->end + (event->outcome == SIM_DONE && !event->may_do_nothing ? 0 : HOLD_BACK) >=
+                           listing->start;
+    }
+    return is_held_back;
+}
+
+static void judge_absent(const struct life *life, const struct sim_event *listing)
+{
+    const struct sim_event *placing = listing->is_complete ? find_placing(life, listing) : NULL;
+    if (placing != NULL && !may_lack_uid(placing, listing) &&
+        sim_values(SIM_EXISTS, "", life->person, listing) == SIM_ON) {
+        sim_violation(listing->is_audit ? "mail-hidden" : "mail-not-listed", life->person,
+                      "%s on %c lacks m%u, %.3f s after `%s` on %c", listing->text, 'a' + listing->server,
+                      life->origin->message, (double)(listing->start - placing->end) / SIM_SECOND,
+                      placing->text, 'a' + placing->server);
+    }
+}
+
+/* ---- What it may show ---- */
+
+static unsigned count_placings(const struct life *life, const struct sim_event *listing)
+{
+    unsigned count = may_be_listed(life, life->first_folder, listing) ? 1 : 0;
+    const struct sim_event *event;
+    for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
+        count += event->kind == SIM_COPY && may_be_listed(life, event->target, listing) ? 1 : 0;
+    }
+    return count;
+}
+
+/* Two removals have taken different copies if the second has seen the first. */
+static void judge_copies(const struct life *life, const struct sim_event *listing, unsigned shown)
+{
+    unsigned allowed = count_placings(life, listing);
+    const struct sim_event *removal = NULL;
+    const struct sim_event *event;
+    for (size_t at = 0; allowed > 0 && (event = next_change(life, listing, &at)) != NULL;) {
+        if ((event->kind == SIM_DELETION || event->is_move) && is_certain(life, event) &&
+            strcmp(event->folder, listing->folder) == 0 && sim_is_visible(event, listing, listing->start) &&
+            (removal == NULL || precedes(removal, event))) {
+            removal = event;
+            allowed--;
+        }
+    }
+    if (shown > allowed && removal != NULL) {
+        sim_violation(listing->is_audit ? "deleted-mail-returns" : "deleted-mail-listed", life->person,
+                      "%s on %c has m%u after `%s` on %c", listing->text, 'a' + listing->server,
+                      life->origin->message, removal->text, 'a' + removal->server);
+    } else if (shown > allowed) {
+        sim_violation(allowed == 0 ? "mail-misplaced" : "mail-duplicated", life->person,
+                      "%s on %c has %u of m%u, but at most %u were put there", listing->text,
+                      'a' + listing->server, shown, life->origin->message, allowed);
+    }
+}
+
+/* ---- Flags ---- */
+
+/* Reports whether a change of FLAG that LISTING must show came after CHANGE, or with NULL after the delivery. */
+static bool is_replaced(const struct life *life, const struct sim_event *change, unsigned flag,
+                        const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
+        if (event->flag == flag && is_certain(life, event) &&
+            sim_is_visible(event, listing, listing->start) && (change == NULL || precedes(change, event))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A copy takes the flags of its source. Later, IMAP changes them for each copy, and JMAP for all. */
+static bool may_differ_in_copies(const struct life *life, const struct sim_event *change,
+                                 const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
+        if (event->kind == SIM_COPY && (event->target == NULL || !precedes(change, event))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void judge_flag(const struct life *life, const struct sim_event *listing, const struct sim_item *item,
+                       unsigned row)
+{
+    const unsigned flag = 1U << row;
+    const bool is_set = (item->flags & flag) != 0;
+    bool is_possible = !is_set && !is_replaced(life, NULL, flag, listing);
+    const struct sim_event *event;
+    for (size_t at = 0; !is_possible && (event = next_change(life, listing, &at)) != NULL;) {
+        is_possible =
+            event->flag == flag && (may_differ_in_copies(life, event, listing) ||
+                                    (event->sets_flag == is_set && !is_replaced(life, event, flag, listing)));
+    }
+    if (!is_possible) {
+        sim_violation("flag-lost", life->person, "%s on %c has m%u %s %s", listing->text,
+                      'a' + listing->server, item->message, is_set ? "with" : "without", sim_flags[row].imap);
+    }
+}
+
+/* ---- Ids ---- */
+
+static const struct sim_item *find_message(const struct sim_event *listing, unsigned message,
+                                           unsigned *out_count)
+{
+    const struct sim_item *found = NULL;
+    *out_count = 0;
+    for (size_t i = 0; i < listing->items.count; i++) {
+        if (listing->items.items[i].message == message && !listing->items.items[i].is_notice) {
+            found = &listing->items.items[i];
+            ++*out_count;
+        }
+    }
+    return found;
+}
+
+static void judge_id(struct life *life, const struct sim_event *listing, const struct sim_item *item)
+{
+    for (size_t i = 0; i < life->named.count; i++) {
+        const struct sim_event *first = life->named.items[i];
+        if (sim_uses(first, listing->key) && strcmp(first->folder, listing->folder) == 0 &&
+            first->uid_validity == listing->uid_validity) {
+            unsigned count;
+            const char *id = find_message(first, item->message, &count)->id;
+            if (strcmp(id, item->id) != 0 && count_placings(life, listing) == 1 &&
+                count_placings(life, first) == 1) {
+                sim_violation("id-changed", life->person, "%s: m%u has the id %s on %c, and had %s on %c",
+                              listing->text, item->message, item->id, 'a' + listing->server, id,
+                              'a' + first->server);
+            }
+            return;
+        }
+    }
+    ph_array_push(&life->named, listing);
+}
+
+/* ---- All listings ---- */
+
+static bool concerns(const struct life *life, const struct sim_event *event)
+{
+    switch (event->kind) {
+    case SIM_DELETION: return event->message == life->origin->message; /* a refused one may leave \Deleted */
+    case SIM_FLAG_CHANGE:
+    case SIM_COPY:
+        return event->outcome != SIM_REFUSED &&
+               (event->message == life->origin->message ||
+                (event->message == 0 && event->in_force > life->origin->start));
+    case SIM_FOLDER_DELETION:
+    case SIM_FOLDER_RENAME: return event->outcome != SIM_REFUSED;
+    default: return false;
+    }
+}
+
+void sim_judge_places(const struct sim_event *origin, sim_set person)
+{
+    struct life life = {origin, person, origin->folder};
+    if (origin->kind == SIM_DELIVERY && sim_values(SIM_FILES, "", person, origin) == SIM_OFF) {
+        life.first_folder = "INBOX";
+    }
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if ((event->people & person) != 0 && concerns(&life, event)) {
+            ph_array_push(&life.changes, event);
+        }
+    }
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if (event->kind != SIM_LISTING || event->outcome != SIM_DONE || event->people != person ||
+            event->end < origin->start) {
+            continue;
+        }
+        unsigned count;
+        const struct sim_item *item = find_message(event, origin->message, &count);
+        if (item == NULL) {
+            judge_absent(&life, event);
+            continue;
+        }
+        judge_copies(&life, event, count);
+        judge_id(&life, event, item);
+        for (unsigned row = 0; row < SIM_FLAG_COUNT && event->is_complete && !sim_uses(event, "pop3");
+             row++) {
+            judge_flag(&life, event, item, row);
+        }
+    }
+    ph_array_fini(&life.changes);
+    ph_array_fini(&life.named);
+}
