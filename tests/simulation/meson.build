@@ -101,6 +101,11 @@ endif
 
 world_link_args = []
 foreach name : [
+  'curl_easy_getinfo',
+  'curl_easy_setopt',
+  'curl_multi_add_handle',
+  'curl_multi_info_read',
+  'curl_multi_remove_handle',
   'ph_account_state_set',
   'ph_http_admit_user',
   'ph_http_header',
@@ -122,9 +127,11 @@ executable(
   'posthouse-simulator',
   files(
     'world/actions_accounts.c',
+    'world/actions_domains.c',
     'world/actions_faults.c',
     'world/actions_mail.c',
     'world/actions_settings.c',
+    'world/actions_storage.c',
     'world/actions_tokens.c',
     'world/admin.c',
     'world/audit.c',
@@ -145,6 +152,7 @@ executable(
     'world/plan.c',
     'world/pop3.c',
     'world/run.c',
+    'world/s3.c',
     'world/servers.c',
     'world/smtp.c',
   ),

@@ -9,7 +9,7 @@ NOT_DRAWN = {
     "it needs a service that is not simulated: ACME, LDAP or OpenID Connect":
         "certificate renew, certificate remove, ldap link, second-factor oidc",
     "OpenSSL generates or uses the key with random bytes of its own": "dkim generate, dkim import, dkim activate, dkim remove",
-    "the simulated keyspace is not encrypted, and not shared with James": "key rotate, key retire, recompute-counters",
+    "the simulated keyspace is not shared with James": "recompute-counters",
     "it is for SQLite and its mirrors": "mirror stop, mirror recover, check replace",
     "a command calls it while it reads or writes files; the simulator runs only commands that are one operation":
         "import begin, import put, import sweep, import subscribe, import script, import setting, import user, user import, "
@@ -17,7 +17,6 @@ NOT_DRAWN = {
     "only the admin API calls it": "mailbox subscribe-all, task forget",
     "it needs a named administrator's session": "support grant, support revoke",
     "the model has no groups and no mailboxes without an owner": "poster add, poster remove, shared-mailbox create",
-    "the model's accounts all have one domain": "domain rename",
     "it is for a datacenter that never returns, and every fault here ends": "queue takeover",
     "no fault moves a clock by days": "clock confirm",
     "it ends the process, as the fault `restart` does": "drain",
@@ -41,6 +40,7 @@ STEPS = [
     "set ann domain", "set-and-unset ann suspended-domain", "unset ann domain",
     *(f"maintain ann {chore}" for chore in CHORES.split()),
     "add-user dan", "leave bob", "rename-user cat eve", "remove-user dan",
+    "create-token ann", "revoke-token ann", "rotate-key", "restart 1", "deliver ann", "retire-key", "rename-domain pat@old.example",
 ]  # fmt: skip
 
 
@@ -53,7 +53,7 @@ def kind_of(text):
 def test_every_operation_that_changes_data_is_drawn(simulator):
     drawn = {kind_of(step.text[2:]) for seed in range(1, 301) for step in simulator.draw(seed).steps}
     assert {kind_of(step) for step in STEPS} - drawn == set()
-    run = simulator.run(Plan.parse("site vault_days=30\n" + "".join(f"+6 a {step}\n" for step in STEPS)))
+    run = simulator.run(Plan.parse("site vault_days=30 encrypted=1 renamed_domain=1\n" + "".join(f"+6 a {step}\n" for step in STEPS)))
     changing = {name for name, one in operations().items() if one.function != "NULL" and not one.flags & {"EXEMPT", "READS"}}
     listed = {name for names in NOT_DRAWN.values() for name in names.split(", ")}
     assert changing - run.operations == listed

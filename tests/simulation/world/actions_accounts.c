@@ -111,17 +111,22 @@ static bool is_repeated_rename(const char *name, const char *new_name)
     return false;
 }
 
+void sim_rename_effects(const struct sim_event *event, const char *new_name, bool keeps_alias)
+{
+    const bool is_repeat = is_repeated_rename(event->name, new_name);
+    sim_effect(event, SIM_HOLDER, event->name, SIM_NOBODY);
+    (is_repeat ? sim_possible_effect : sim_effect)(event, SIM_HOLDER, new_name, 0);
+    sim_effect(event, SIM_TARGET_OF, new_name, SIM_OFF);
+    sim_effect(event, SIM_TARGET_OF, event->name, keeps_alias ? SIM_ON : SIM_OFF);
+}
+
 const struct sim_event *sim_user_rename(unsigned server, const char *name, const char *new_name,
                                         bool keeps_alias)
 {
     const char *rest = sim_printf("%s%s", sim_address(new_name), keeps_alias ? "" : " --no-alias");
     struct sim_event *event =
         begin(server, "user rename", name, rest, (struct sim_event){.ends_sessions = true});
-    const bool is_repeat = is_repeated_rename(name, new_name);
-    sim_effect(event, SIM_HOLDER, name, SIM_NOBODY);
-    (is_repeat ? sim_possible_effect : sim_effect)(event, SIM_HOLDER, new_name, 0);
-    sim_effect(event, SIM_TARGET_OF, new_name, SIM_OFF);
-    sim_effect(event, SIM_TARGET_OF, name, keeps_alias ? SIM_ON : SIM_OFF);
+    sim_rename_effects(event, new_name, keeps_alias);
     return finish(event, NULL);
 }
 

@@ -104,5 +104,6 @@ struct sim_answer sim_admin_event(struct sim_event *event, const char *content)
 const char *sim_name_in(const json_t *item, const char *key)
 {
     const char *address = ph_json_text_or_empty(item, key);
-    return sim_printf("%.*s", (int)strcspn(address, "@"), address);
+    const char *domain = strstr(address, "@" SIM_DOMAIN);
+    return domain != NULL ? sim_printf("%.*s", (int)(domain - address), address) : address;
 }

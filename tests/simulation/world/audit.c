@@ -58,7 +58,7 @@ static bool works(const struct sim_event *event)
 static const char *list_users(unsigned server)
 {
     PH_ARRAY(const char *) names = {0};
-    const struct sim_answer answer = sim_admin(server, "user list " SIM_DOMAIN, NULL);
+    const struct sim_answer answer = sim_admin(server, "user list", NULL);
     if (answer.outcome != SIM_DONE) {
         sim_violation("site-unusable", 0, "`user list` on %c: %s", 'a' + server, answer.error);
     }
@@ -448,7 +448,8 @@ void sim_audit(void)
     ph_array_fini(&again);
     ph_array_fini(&all);
     sim_judge_cleared();
-    if (strcmp(sim_settings.profile, "lwt-free") == 0 && sim_cassandra.conditional_requests > 0) {
+    if (strcmp(sim_settings.profile, "lwt-free") == 0 &&
+        sim_cassandra.conditional_requests > sim_key_row_writes()) {
         sim_violation("conditional-statement", 0, "lwt-free ran %llu conditional statements",
                       (unsigned long long)sim_cassandra.conditional_requests);
     }

@@ -5,9 +5,10 @@
 
 #include "simulation/world/history.h"
 
+/* The name of a user in another domain is the whole address. */
 static inline const char *sim_address(const char *name)
 {
-    return sim_printf("%s@" SIM_DOMAIN, name);
+    return strchr(name, '@') != NULL ? name : sim_printf("%s@" SIM_DOMAIN, name);
 }
 
 /* ---- The command line ---- */
@@ -24,7 +25,7 @@ struct sim_answer {
 struct sim_answer sim_admin(unsigned server, const char *command, const char *content);
 /* The same for the command in EVENT's text. It ends the event. */
 struct sim_answer sim_admin_event(struct sim_event *event, const char *content);
-/* Returns the local part of the address in the member KEY of ITEM. */
+/* Returns the name for the address in the member KEY of ITEM. */
 const char *sim_name_in(const json_t *item, const char *key);
 
 /* ---- SMTP ---- */

@@ -59,6 +59,11 @@ static void build_site(const char *directory)
             sim_abort("cannot set up the site: %s %s", domain.error, users[i]->reply);
         }
     }
+    for (const struct sim_area *const *area = sim_areas; *area != NULL; area++) {
+        if ((*area)->set_up != NULL) {
+            (*area)->set_up();
+        }
+    }
     sim_history.is_auditing = false;
     sim_sleep(SIM_GRACE);
 }
@@ -108,6 +113,11 @@ int main(int argc, char **argv)
         }
     }
     sim_audit();
+    for (const struct sim_area *const *area = sim_areas; *area != NULL; area++) {
+        if ((*area)->after_audit != NULL) {
+            (*area)->after_audit();
+        }
+    }
     sim_report("end\t%016" PRIx64 "\t%" PRId64 "\t%" PRIu64, sim_digest(), (sim_now() - start) / SIM_SECOND,
                sim_cassandra.requests);
     _Exit(EX_OK); /* the servers are still running */

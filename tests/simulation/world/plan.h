@@ -75,10 +75,12 @@ struct sim_area {
     const struct sim_theme *themes;
     const char *paths;          /* the names that it gives to sim_reach, separated by spaces */
     void (*before_audit)(void); /* called before the audit waits for faults to end */
+    void (*set_up)(void);       /* called once the site has its first users */
+    void (*after_audit)(void);
 };
 
 extern const struct sim_area sim_mail_area, sim_account_area, sim_setting_area, sim_fault_area;
-extern const struct sim_area sim_token_area;
+extern const struct sim_area sim_token_area, sim_storage_area, sim_domain_area;
 /* Ends with NULL. */
 extern const struct sim_area *const sim_areas[];
 /* It waits for all steps and faults to end, and lets its word's number of hours pass. */
@@ -106,6 +108,8 @@ const struct sim_event *sim_user_passwd(unsigned server, const char *name, bool 
 const struct sim_event *sim_user_resume(unsigned server, const char *name);
 const struct sim_event *sim_user_rename(unsigned server, const char *name, const char *new_name,
                                         bool keeps_alias);
+/* Declares that EVENT moves the holder of its name to NEW_NAME. */
+void sim_rename_effects(const struct sim_event *event, const char *new_name, bool keeps_alias);
 const struct sim_event *sim_user_remove(unsigned server, const char *name);
 void sim_release_holds(unsigned server, const char *name);
 /* Checks the settings of the user NAME, or with NULL those of the site. */

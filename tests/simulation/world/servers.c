@@ -44,15 +44,16 @@ static void write_config(unsigned number)
 {
     const struct server *server = &servers[number];
     const char *address = address_of(number);
-    FILE *file = mkdir(server->directory, 0700) == 0 ? fopen(server->config, "w") : NULL;
+    FILE *file = fopen(server->config, "w");
     if (file == NULL) {
         sim_abort("cannot write %s", server->config);
     }
     fprintf(file, "compatibility_level: %d\nhostname: %c." SIM_DOMAIN "\ndata_dir: %s\n",
             PH_CONFIG_LEVEL_NEWEST, 'a' + number, server->directory);
     fprintf(file,
-            "store: {engine: cassandra}\nsandbox: {landlock: false, seccomp: 'off', front_process: false}\n"
-            "history: {days: 0}\n");
+            "%ssandbox: {landlock: false, seccomp: 'off', front_process: false}\n"
+            "history: {days: 0}\n",
+            sim_store_config());
     fprintf(file, "cassandra: {contact_points: [192.0.2.100], local_datacenter: dc%u, profile: %s}\n",
             number % 2 + 1, sim_settings.profile);
     fprintf(file, "cluster: {notifications: %s, address: %s}\n",
@@ -78,6 +79,13 @@ static void write_config(unsigned number)
     }
     if (fclose(file) != 0) {
         sim_abort("cannot write %s", server->config);
+    }
+}
+
+void sim_servers_configure(void)
+{
+    for (unsigned i = 0; i < sim_settings.servers; i++) {
+        write_config(i);
     }
 }
 
@@ -147,8 +155,9 @@ void sim_servers_start(const char *directory)
     for (unsigned i = 0; i < sim_settings.servers; i++) {
         servers[i].directory = sim_printf("/proc/self/cwd/%c", 'a' + i);
         servers[i].config = sim_printf("%s/posthouse.yaml", servers[i].directory);
-        write_config(i);
+        (void)mkdir(servers[i].directory, 0700);
     }
+    sim_servers_configure();
     const char *replication =
         sim_printf("dc1=%u,dc2=%u", (unsigned)sim_settings.nodes, (unsigned)sim_settings.nodes);
     const char *const create[] = {"posthouse", "schema",   "create",         "--replication",

@@ -58,6 +58,12 @@ struct ph_arena *sim_arena(void);
 
 /* Creates the keyspace, starts the servers, and waits until they are ready. DIRECTORY gets their files. */
 void sim_servers_start(const char *directory);
+/* Writes their configurations again. A server follows at its next start. */
+void sim_servers_configure(void);
+/* Returns the sections `store` and `s3` of a configuration. */
+const char *sim_store_config(void);
+/* Returns how often the row with the master keys may have been written. That is a conditional statement in every profile. */
+uint64_t sim_key_row_writes(void);
 /* Returns the server's latest process. */
 struct sim_process *sim_server(unsigned server);
 bool sim_server_is_ready(unsigned server);

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Where and how content is stored: the master keys of an encrypted keyspace, and the faults and leftovers of S3. */
+#include <stdio.h>
+
+#include "base/json.h"
+#include "simulation/world/plan.h"
+#include "simulation/world/s3.h"
+
+#define ORPHAN_AGE (100 * SIM_HOUR) /* the audit removed everyone a week before its end */
+
+/* Returns the full name of a new file in the run's directory. */
+static const char *write_file(const char *name, const char *text)
+{
+    FILE *file = fopen(name, "w");
+    if (file == NULL || fputs(text, file) < 0 || fclose(file) != 0) {
+        sim_abort("cannot write %s", name);
+    }
+    return sim_printf("/proc/self/cwd/%s", name);
+}
+
+/* ---- Master keys ---- */
+
+struct key {
+    const char *text, *path;
+    const char *fingerprint; /* NULL: not known yet */
+    bool is_retired;
+};
+
+static uint64_t is_encrypted;
+static PH_ARRAY(struct key) keys; /* the configurations name the last */
+static bool is_changing_keys;     /* one operator follows the manual's steps */
+static unsigned key_commands;
+
+uint64_t sim_key_row_writes(void)
+{
+    return is_encrypted != 0 ? 1 + key_commands : 0;
+}
+
+static struct key generate_key(void)
+{
+    static unsigned count;
+    const char *text = sim_printf("%064x\n", ++count);
+    return (struct key){text, write_file(sim_printf("store-%u.key", count), text)};
+}
+
+const char *sim_store_config(void)
+{
+    const char *store = "store:\n  engine: cassandra\n";
+    if (is_encrypted != 0 && keys.count == 0) {
+        ph_array_push(&keys, generate_key());
+    }
+    if (is_encrypted != 0) {
+        store = sim_printf("%s  encryption_key_file: %s\n", store, keys.items[keys.count - 1].path);
+    }
+    return sim_s3.is_used == 0 ? store
+                               : sim_printf("%s  content: s3\ns3: {endpoint: '" SIM_S3_ENDPOINT
+                                            "', bucket: " SIM_S3_BUCKET ", key_file: %s}\n",
+                                            store, write_file("s3.key", "access\nsecret\n"));
+}
+
+static void learn_first_fingerprint(void)
+{
+    if (is_encrypted != 0) {
+        keys.items[0].fingerprint =
+            ph_json_text(json_array_get(sim_admin(0, "key list", NULL).items, 0), "fingerprint");
+    }
+}
+
+static struct sim_answer run(unsigned server, const char *command, const char *content)
+{
+    return sim_admin_event(sim_begin((struct sim_event){SIM_COMMAND, command, .server = server}), content);
+}
+
+/* Each server uses the new key from its next start. */
+static void rotate_key(const struct sim_step *step)
+{
+    if (is_encrypted == 0 || is_changing_keys) {
+        return;
+    }
+    is_changing_keys = true;
+    key_commands++;
+    struct key key = generate_key();
+    const struct sim_answer answer = run(step->server, sim_printf("key rotate %s", key.path), key.text);
+    if (answer.outcome == SIM_DONE) {
+        key.fingerprint = ph_json_text(answer.result, "fingerprint");
+        ph_array_push(&keys, key);
+        sim_servers_configure();
+    }
+    is_changing_keys = false;
+}
+
+static void retire_key(const struct sim_step *step)
+{
+    size_t oldest = 0;
+    while (oldest < keys.count && keys.items[oldest].is_retired) {
+        oldest++;
+    }
+    if (oldest + 1 >= keys.count || is_changing_keys) {
+        return;
+    }
+    is_changing_keys = true;
+    key_commands++;
+    if (run(step->server, sim_printf("key retire %s", keys.items[oldest].fingerprint), NULL).outcome ==
+        SIM_DONE) {
+        sim_reach("key-retired");
+        keys.items[oldest].is_retired = true;
+    }
+    is_changing_keys = false;
+}
+
+static void judge_keys(void)
+{
+    for (unsigned server = 0; keys.count > 1 && server < sim_settings.servers; server++) {
+        const char *listed = json_dumps(sim_admin(server, "key list", NULL).items, 0);
+        for (size_t i = 0; i < keys.count; i++) {
+            const struct key *key = &keys.items[i];
+            const bool is_listed = strstr(listed, key->fingerprint) != NULL;
+            if (is_listed ? key->is_retired : i + 1 == keys.count) {
+                sim_violation("key-wrong", 0, "`key list` on %c %s key %s", 'a' + server,
+                              is_listed ? "has the retired" : "lacks the configured", key->fingerprint);
+            }
+        }
+    }
+}
+
+/* ---- S3 ---- */
+
+/* An outage affects the datacenter of the step's server. */
+static void disturb_s3(const struct sim_step *step)
+{
+    const bool is_outage = step->action->variant != 0;
+    const int64_t duration = sim_number(step->words[0]) * SIM_SECOND;
+    unsigned *faults = is_outage ? &sim_s3.outages[step->server % 2] : &sim_s3.timeout_faults;
+    if (sim_s3.is_used == 0) {
+        return;
+    }
+    sim_disturb(sim_now() + duration + (is_outage ? 0 : SIM_S3_LATEST_WRITE));
+    (void)sim_end(sim_begin((struct sim_event){SIM_COMMAND, step->action->name, .server = step->server}),
+                  SIM_DONE, "");
+    ++*faults;
+    sim_sleep(duration);
+    --*faults;
+}
+
+static void remove_orphans(const struct sim_step *step)
+{
+    (void)run(step->server, "remove-orphaned-content --age 1h", NULL);
+}
+
+/* Returns content that is older than all remaining mail, or NULL. */
+static const struct sim_object *find_orphan(void)
+{
+    for (size_t i = 0; i < sim_s3.objects.count; i++) {
+        const struct sim_object *object = &sim_s3.objects.items[i];
+        if (object->written < sim_now() - ORPHAN_AGE && !sim_starts(object->key, "posthouse-")) {
+            return object;
+        }
+    }
+    return NULL;
+}
+
+static bool has_queued_mail(void)
+{
+    return json_array_size(sim_admin(0, "queue list", NULL).items) > 0;
+}
+
+/* Reports whether the run had one of the manual's causes of orphans: a fault, or copies whose deletions can meet. */
+static bool may_leave_orphans(void)
+{
+    for (size_t i = 0; i < sim_history.events.count; i++) {
+        const struct sim_event *event = sim_history.events.items[i];
+        const bool is_fault = event->text == event->action && event->action != sim_wait_action.name;
+        if (is_fault || event->outcome == SIM_UNKNOWN || event->kind == SIM_COPY) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void judge_objects(void)
+{
+    if (find_orphan() == NULL || sim_history.excused != 0 || has_queued_mail()) {
+        return;
+    }
+    sim_reach("s3-orphan");
+    const struct sim_answer answer = may_leave_orphans() ? sim_admin(0, "remove-orphaned-content", NULL)
+                                                         : (struct sim_answer){.error = "nothing failed"};
+    const struct sim_object *orphan = find_orphan();
+    if (orphan != NULL) {
+        sim_violation("content-left", 0, "the object %s from second %d outlasts its mail: %s", orphan->key,
+                      (int)(orphan->written / SIM_SECOND),
+                      answer.error[0] != '\0' ? answer.error : "`remove-orphaned-content` succeeded");
+    }
+}
+
+static void judge_storage(void)
+{
+    judge_keys();
+    judge_objects();
+}
+
+static const struct sim_action actions[] = {
+    {"rotate-key", "", SIM_UPKEEP, 1, rotate_key},
+    {"retire-key", "", SIM_UPKEEP, 1, retire_key},
+    {"remove-orphans", "", SIM_UPKEEP, 0, remove_orphans},
+    {"s3-timeouts", "s", SIM_FAULTS, 2, disturb_s3},
+    {"s3-outage", "s", SIM_FAULTS, 1, disturb_s3, .variant = true},
+    {0},
+};
+
+static const struct sim_option options[] = {
+    {"encrypted", &is_encrypted, "0 0 0 1"},
+    {"s3", &sim_s3.is_used, "0 0 0 0 1"},
+    {0},
+};
+
+static const struct sim_theme themes[] = {
+    {"keys", "rotate-key rotate-key retire-key retire-key retire-key restart restart deliver deliver submit",
+     "encrypted=1"},
+    {"s3",
+     "s3-timeouts s3-timeouts s3-outage deliver deliver deliver deliver append copy delete delete delete read submit "
+     "remove-orphans",
+     "s3=1"},
+    {0},
+};
+
+const struct sim_area sim_storage_area = {
+    .actions = actions,
+    .options = options,
+    .themes = themes,
+    .paths =
+        "key-retired s3-outage s3-timeout-applied s3-timeout-applied-later s3-timeout-lost s3-next-page s3-orphan",
+    .set_up = learn_first_fingerprint,
+    .after_audit = judge_storage,
+};
