@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What senders and users do, and what administrators do to mail. */
+#include <signal.h>
+
 #include "base/json.h"
 #include "simulation/world/plan.h"
 
 #define POLL_INTERVAL (4 * SIM_SECOND)
+#define STRANDED (70 * SIM_SECOND) /* more than outbound.takeover_seconds */
+#define STRAND_DELAY (3 * SIM_MS)
 enum { BURST_MESSAGES = 6, BULK_MESSAGES = 70 };
 
 /* ---- Sending ---- */
@@ -28,11 +32,60 @@ static void submit(const struct sim_step *step)
     }
 }
 
+static void deliver_to_two(const struct sim_step *step)
+{
+    const bool is_same = strcmp(step->words[0], step->words[1]) == 0;
+    sim_deliver_with(step->server, step->words[0], is_same ? NULL : step->words[1], SIM_STAYS);
+}
+
+static void abandon_delivery(const struct sim_step *step)
+{
+    sim_deliver_with(step->server, step->words[0], NULL,
+                     sim_number(step->words[1]) % 2 == 0 ? SIM_HANGS_UP_IN_DATA : SIM_HANGS_UP_AFTER_DOT);
+}
+
+/* ---- The queue ---- */
+
+/* A message has its number in Message-ID, and a notice has it in In-Reply-To. Returns whether all could be read. */
+static bool list_queue(struct sim_event *event)
+{
+    struct sim_answer answer = sim_admin(event->server, "queue list", NULL);
+    const json_t *found = answer.items;
+    for (size_t i = 0; answer.outcome == SIM_DONE && i < json_array_size(found); i++) {
+        answer = sim_admin(event->server,
+                           sim_printf("queue show %s", ph_json_text_or_empty(json_array_get(found, i), "id")),
+                           NULL);
+        const char *text =
+            sim_printf("%s%s", answer.content, answer.result != NULL ? json_dumps(answer.result, 0) : "");
+        for (const char *id = text; (id = strstr(id, ": <m")) != NULL; id++) {
+            ph_array_push(&event->items, (struct sim_item){sim_number(id + strlen(": <m"))});
+        }
+    }
+    return answer.outcome == SIM_DONE;
+}
+
 static void change_queue(const struct sim_step *step)
 {
     const enum sim_event_kind kind = (enum sim_event_kind)step->action->variant;
-    (void)sim_admin_event(sim_begin((struct sim_event){kind, step->action->command, .server = step->server}),
-                          NULL);
+    struct sim_event *event =
+        sim_begin((struct sim_event){kind, step->action->command, .server = step->server});
+    event->has_all_items = kind == SIM_QUEUE_DELETION && list_queue(event);
+    (void)sim_admin_event(event, NULL);
+}
+
+/* The server gets mail that stays in its queue, and is then killed or frozen until another server can take the mail over. */
+static void strand_mail(const struct sim_step *step)
+{
+    submit(step);
+    sim_sleep(sim_number(step->words[2]) * STRAND_DELAY);
+    sim_disturb(step->action->variant != 0 ? sim_now() : sim_now() + STRANDED);
+    (void)sim_end(sim_begin((struct sim_event){SIM_COMMAND, step->action->name, .server = step->server}),
+                  SIM_DONE, "");
+    if (step->action->variant != 0) {
+        sim_server_stop(step->server, step->action->variant, STRANDED);
+    } else if (sim_server(step->server)->paused_until < sim_now() + STRANDED) {
+        sim_server(step->server)->paused_until = sim_now() + STRANDED;
+    }
 }
 
 /* ---- Mail programs. The first words are the user and the protocol. ---- */
@@ -111,6 +164,17 @@ static void hold_maildrop(const struct sim_step *step)
     sim_client_close(&client);
 }
 
+static void synchronize_with(struct sim_client *client, const struct sim_step *step)
+{
+    (void)step;
+    sim_client_synchronize(client);
+}
+
+static void synchronize(const struct sim_step *step)
+{
+    with_client(step, 0, synchronize_with);
+}
+
 static void change_folder_with(struct sim_client *client, const struct sim_step *step)
 {
     if (step->words[3] == NULL || strcmp(step->words[2], step->words[3]) != 0) {
@@ -144,6 +208,9 @@ static void change_message_with(struct sim_client *client, const struct sim_step
             (target == NULL || strcmp(target, folder) != 0)) {
             enum sim_change_kind kind = (enum sim_change_kind)step->action->variant;
             kind = kind == SIM_FLAG && (item->flags & 1U << flag) != 0 ? SIM_UNFLAG : kind;
+            if (sim_starts(step->action->name, "abandon-")) { /* a deletion takes two commands */
+                client->link.hangs_up_after = kind == SIM_EXPUNGE ? 1 + choice % 2 : 1;
+            }
             (void)sim_client_change(client, (struct sim_change){kind, folder, target, item, flag});
             return;
         }
@@ -242,6 +309,8 @@ static void apply_script(const struct sim_step *step)
 static const struct sim_action actions[] = {
     {"deliver", "a", SIM_MAIL, 40, deliver},
     {"deliver-burst", "a", SIM_MAIL, 2, deliver_many, .variant = BURST_MESSAGES},
+    {"deliver-to-two", "aa", SIM_MAIL, 4, deliver_to_two},
+    {"abandon-delivery", "an", SIM_MAIL, 2, abandon_delivery},
     {"read", "uq", SIM_MAIL, 10, read_mail},
     {"deliver-spam", "u", SIM_ROUTING, 10, deliver, .variant = true},
 
@@ -255,6 +324,9 @@ static const struct sim_action actions[] = {
     {"flag", "upn", SIM_MESSAGES, 14, change_message, .variant = SIM_FLAG},
     {"mark", "upnB", SIM_MESSAGES, 10, change_message, .variant = SIM_FLAG},
     {"fetch", "uCD", SIM_MESSAGES, 6, hold_maildrop},
+    {"sync", "up", SIM_MESSAGES, 12, synchronize},
+    {"abandon-delete", "uqn", SIM_MESSAGES, 2, change_message, .variant = SIM_EXPUNGE},
+    {"abandon-move", "upni", SIM_MESSAGES, 2, change_message, .variant = SIM_MOVE},
     {"append", "upi", SIM_MESSAGES, 6, change_folder, .variant = SIM_ADD},
     {"add-folder", "upf", SIM_MESSAGES, 4, change_folder, .variant = SIM_CREATE},
     {"admin-delete", "u", SIM_MESSAGES, 2, delete_as_admin, "message delete"},
@@ -270,6 +342,9 @@ static const struct sim_action actions[] = {
     {"apply-script", "u", SIM_FOLDERS, 1, apply_script, "sieve apply"},
 
     {"submit", "ur", SIM_SENDING, 20, submit},
+    {"send", "uA", SIM_SENDING, 12, submit},
+    {"send-and-kill", "uAn", SIM_SENDING, 0, strand_mail, .variant = SIGKILL},
+    {"send-and-pause", "uAn", SIM_SENDING, 0, strand_mail},
     {"queue-hold", "", SIM_SENDING, 2, change_queue, "queue hold --all", SIM_COMMAND},
     {"queue-release", "", SIM_SENDING, 2, change_queue, "queue release --all", SIM_COMMAND},
     {"queue-retry", "", SIM_SENDING, 2, change_queue, "queue retry --all", SIM_COMMAND},
@@ -278,6 +353,8 @@ static const struct sim_action actions[] = {
 };
 
 static const struct sim_pool pools[] = {
+    {'A',
+     "friend busy slow mute drop friend+pal friend+gone friend+full friend+full busy+gone slow+full"}, /* see relay.c */
     {'B', "flagged seen seen answered keyword keyword"},
     {'C', "0 0 1 3 10 30"}, /* seconds in a POP3 session */
     {'D', "0 1 2 5 100"},   /* messages to delete */
@@ -286,10 +363,14 @@ static const struct sim_pool pools[] = {
 
 static const struct sim_theme themes[] = {
     {"pop3",
-     "deliver deliver deliver deliver-burst deliver-burst fetch fetch fetch fetch fetch delete move cut"},
+     "deliver deliver deliver deliver-burst deliver-burst fetch fetch fetch fetch fetch delete abandon-delete move sync cut"},
     {"moves",
-     "deliver deliver add-folder add-folder move move move move copy copy copy delete delete mark read"},
-    {"flags", "deliver mark mark mark mark mark flag read read watch"},
+     "deliver deliver add-folder add-folder move move move move copy copy copy delete delete mark read sync sync abandon-move"},
+    {"flags", "deliver mark mark mark mark mark flag read watch sync sync sync delete"},
+    {"queue",
+     "send send send send send send send submit forward deliver queue-hold queue-release queue-retry queue-retry queue-retry "
+     "queue-delete send-and-kill send-and-pause restart",
+     "servers=3"},
     {0},
 };
 
@@ -297,4 +378,6 @@ const struct sim_area sim_mail_area = {
     .actions = actions,
     .pools = pools,
     .themes = themes,
-    .paths = "move copy pop3-deletion pop3-deletion-of-several maildrop-in-use"};
+    .paths =
+        "move copy pop3-deletion pop3-deletion-of-several maildrop-in-use qresync jmap-changes "
+        "second-recipient client-vanishes relay-defers-recipient relay-drops relay-stalls relay-withholds-reply sent-by-another-server"};

@@ -343,12 +343,14 @@ static void audit_mail(const accounts *all)
     for (size_t i = 0; i < all->count; i++) {
         if (all->items[i].credential != NULL) {
             audit_account(&all->items[i]);
+            sim_judge_caches(all->items[i].name, all->items[i].credential);
         }
     }
     sim_history_resolve();
     sim_judge_accounts();
     sim_judge_listings();
     sim_judge_mail(start);
+    sim_judge_queue();
 }
 
 /* ---- Every account can be used, renamed and removed ---- */
@@ -405,16 +407,16 @@ void sim_audit(void)
     sim_history.is_auditing = true;
     try_all_secrets();
     sim_judge_reported();
-    const int64_t resumed = sim_now();
     sim_resume_destinations();
     for (unsigned server = 0; server < 2; server++) {
-        (void)sim_admin(server, "queue release --all", NULL);
+        (void)sim_admin_event(
+            sim_begin((struct sim_event){SIM_COMMAND, "queue release --all", .server = server}), NULL);
     }
     await_completion();
     sim_sleep(SIM_GRACE); /* a leap would interrupt the deliveries that have just been released */
     sim_pass(SETTLING);
     /* The retry interval grows with a message's age, so mail that was paused for hours has the longest one. */
-    if (sim_relay_last_deferral() >= resumed - SIM_MINUTE) {
+    if (sim_relay_last_deferral() != 0) {
         sim_pass(LONGEST_RETRY);
     }
     try_all_secrets();
@@ -422,6 +424,7 @@ void sim_audit(void)
     sim_judge_listings(); /* before the audit excuses anybody */
     sim_judge_mail(sim_now());
     sim_judge_service();
+    sim_judge_queue();
     for (size_t i = 0; i < all.count; i++) {
         struct account *account = &all.items[i];
         const struct sim_event *credential =

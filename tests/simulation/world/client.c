@@ -131,6 +131,7 @@ const struct sim_event *sim_client_change(struct sim_client *client, struct sim_
     event->start = listing != NULL ? listing->start : event->start;
     add_effects(event, &change);
     const enum sim_outcome outcome = client->protocol->change(client, &change);
+    event->is_abandoned = client->link.has_hung_up;
     event->may_do_nothing = client->may_have_done_nothing;
     if (sim_end(event, outcome, client->reply) && !event->may_do_nothing && event->kind == SIM_COPY) {
         sim_reach(event->is_move ? "move" : "copy");

@@ -33,8 +33,12 @@ const char *sim_name_in(const json_t *item, const char *key);
 unsigned sim_new_message(void);
 /* Sends a new message from outside to NAME. */
 const struct sim_event *sim_deliver(unsigned server, const char *name, bool is_spam);
-/* Sends one from the user NAME to RECIPIENT, who is outside. */
-void sim_submit(unsigned server, const char *name, const struct sim_event *credential, const char *recipient);
+enum sim_hangup { SIM_STAYS, SIM_HANGS_UP_IN_DATA, SIM_HANGS_UP_AFTER_DOT };
+/* The same with a second recipient, who may be NULL, or from a sender that closes the connection. */
+void sim_deliver_with(unsigned server, const char *name, const char *second_name, enum sim_hangup hangup);
+/* Sends one from the user NAME to RECIPIENTS, who are outside and joined by +. */
+void sim_submit(unsigned server, const char *name, const struct sim_event *credential,
+                const char *recipients);
 
 /* ---- IMAP, JMAP and POP3 ---- */
 
@@ -65,6 +69,12 @@ struct sim_change {
     unsigned flag; /* a row of sim_flags */
 };
 
+/* What a synchronizing client knows: of INBOX with IMAP, and of the account with JMAP. */
+struct sim_cache {
+    const char *state; /* NULL: it must fetch everything */
+    json_t *messages;  /* for each id, its flags and folders as a text */
+};
+
 struct sim_client {
     const struct sim_protocol *protocol;
     struct sim_event *login;
@@ -86,6 +96,8 @@ struct sim_protocol {
     enum sim_outcome (*list)(struct sim_client *client, struct sim_event *listing);
     enum sim_outcome (*change)(struct sim_client *client, const struct sim_change *change);
     void (*close)(struct sim_client *client);
+    /* Asks for the changes since the state of CACHE, and applies them. */
+    enum sim_outcome (*synchronize)(struct sim_client *client, struct sim_cache *cache);
 };
 
 extern const struct sim_protocol sim_imap, sim_jmap, sim_pop3;
@@ -103,5 +115,10 @@ const struct sim_event *sim_client_change(struct sim_client *client, struct sim_
 void sim_client_delete_oldest(struct sim_client *client, const struct sim_event *listing, size_t count);
 /* Sends DELE. It records no event, because nothing is deleted before QUIT. */
 bool sim_pop3_mark(struct sim_client *client, const struct sim_item *item);
+
+/* Updates the cache that the client's protocol has for its user name. */
+void sim_client_synchronize(struct sim_client *client);
+/* Updates each cache of the person whom the audit has given CREDENTIAL, and compares it with the server. */
+void sim_judge_caches(const char *name, const struct sim_event *credential);
 
 #endif

@@ -64,7 +64,8 @@ enum sim_event_kind {
     SIM_DELIVERY,    /* NAME is the recipient */
     SIM_SUBMISSION_TO_OUTSIDE,
     SIM_APPEND,
-    SIM_ARRIVAL, /* at the relay */
+    SIM_ARRIVAL, /* at the relay, for one recipient; its outcome is unknown if the sender may have missed the reply */
+    SIM_RELAY_REFUSAL,
     SIM_LISTING,
     SIM_DELETION,
     SIM_COPY, /* or a move, or a restore */
@@ -136,6 +137,9 @@ struct sim_event {
     unsigned replies_to; /* the message that an automatic reply answers */
     unsigned confirms;   /* the message that a success report is about */
     bool wants_report;
+    const char *second_name; /* another recipient of a delivery, or NULL */
+    const char *recipients;  /* the local parts of those outside, separated by spaces */
+    bool has_all_items;      /* of a queue deletion: the queue could be listed just before */
 
     /* Of a POP3 login: */
     int64_t quit_at, closed_at;
@@ -220,6 +224,9 @@ bool sim_violation(const char *kind, sim_set people, const char *format, ...) PH
 void sim_judge_accounts(void);
 void sim_judge_listings(void);
 void sim_judge_service(void);
+void sim_judge_queue(void);
+/* Reports whether an administrator may have deleted ORIGIN's message, or a notice about it, from the queue. */
+bool sim_may_be_dequeued(const struct sim_event *origin);
 /* Checks the folders, flags and ids of a message that is certainly for PERSON. */
 void sim_judge_places(const struct sim_event *origin, sim_set person);
 /* AUDIT_START is when the audit began whose listings show all mail. */

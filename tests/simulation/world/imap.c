@@ -221,9 +221,64 @@ static enum sim_outcome change(struct sim_client *client, const struct sim_chang
     return SIM_UNKNOWN;
 }
 
+/* RANGES is a set such as 1:4,7. */
+static void remove_vanished(struct sim_cache *cache, const char *ranges)
+{
+    for (char *end = NULL; end == NULL || *end == ','; ranges = end + 1) {
+        const uint64_t first = strtoull(ranges, &end, 10);
+        const uint64_t last = *end == ':' ? strtoull(end + 1, &end, 10) : first;
+        const char *id;
+        json_t *value;
+        void *next;
+        json_object_foreach_safe(cache->messages, next, id, value)
+        {
+            if (strtoull(id, NULL, 10) >= first && strtoull(id, NULL, 10) <= last) {
+                json_object_del(cache->messages, id);
+            }
+        }
+    }
+}
+
+/* The state is the UIDVALIDITY and the HIGHESTMODSEQ. */
+static enum sim_outcome synchronize(struct sim_client *client, struct sim_cache *cache)
+{
+    responses found = {0};
+    uint64_t validity = 0;
+    uint64_t modseq = 0;
+    const char *known = cache->state != NULL ? sim_printf(" (QRESYNC (%s))", cache->state) : "";
+    enum sim_outcome outcome = ask(client, "ENABLE QRESYNC", NULL);
+    outcome = outcome == SIM_DONE ? ask(client, sim_printf("SELECT INBOX%s", known), &found) : outcome;
+    for (size_t i = 0; i < found.count; i++) {
+        find_number(found.items[i].line, "[UIDVALIDITY ", &validity);
+        find_number(found.items[i].line, "[HIGHESTMODSEQ ", &modseq);
+    }
+    if (outcome == SIM_DONE && (cache->state == NULL || strtoull(cache->state, NULL, 10) != validity)) {
+        json_object_clear(cache->messages);
+        outcome = ask(client, "UID FETCH 1:* (UID FLAGS)", &found);
+    } else if (outcome == SIM_DONE) {
+        sim_reach("qresync");
+    }
+    for (size_t i = 0; i < found.count; i++) {
+        const char *line = found.items[i].line;
+        uint64_t uid = 0;
+        find_number(line, "UID ", &uid);
+        if (sim_starts(line, "* VANISHED ")) {
+            remove_vanished(cache, strrchr(line, ' ') + 1);
+        } else if (strstr(line, " FETCH (") != NULL && strstr(line, "FLAGS (") != NULL && uid != 0) {
+            json_object_set_new(cache->messages, sim_printf("%llu", (unsigned long long)uid),
+                                json_string(sim_printf("flags %x", flags_in(line))));
+        }
+    }
+    ph_array_fini(&found);
+    cache->state = modseq != 0
+                       ? sim_printf("%llu %llu", (unsigned long long)validity, (unsigned long long)modseq)
+                       : NULL;
+    return outcome;
+}
+
 static void close_link(struct sim_client *client)
 {
     sim_link_close(&client->link);
 }
 
-const struct sim_protocol sim_imap = {"imap", log_in, list_folders, list, change, close_link};
+const struct sim_protocol sim_imap = {"imap", log_in, list_folders, list, change, close_link, synchronize};

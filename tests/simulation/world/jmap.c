@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A JMAP client. It knows messages by their subjects, and uses only the folders at the top. */
+#include <stdlib.h>
+
 #include "base/json.h"
 #include "simulation/world/clients.h"
 #include "simulation/world/tokens.h"
+
+enum { CHANGES_MAX = 8 }; /* in one response */
 
 static const char *text_of(const json_t *value)
 {
@@ -86,12 +90,17 @@ static enum sim_outcome list(struct sim_client *client, struct sim_event *listin
     const json_t *found =
         json_array_size(ids) == 0
             ? ids
-            : json_object_get(call(client, "Email/get",
-                                   sim_printf("'properties':['subject','keywords'],'ids':%s", text_of(ids))),
-                              "list");
+            : json_object_get(
+                  call(client, "Email/get",
+                       sim_printf("'properties':['subject','keywords','inReplyTo'],'ids':%s", text_of(ids))),
+                  "list");
     for (size_t i = 0; i < json_array_size(found); i++) {
         const json_t *email = json_array_get(found, i);
         struct sim_item item = sim_identify_subject(ph_json_text(email, "subject"));
+        const char *answered = json_string_value(json_array_get(json_object_get(email, "inReplyTo"), 0));
+        if (item.is_notice && sim_starts(answered, "m")) {
+            item.message = (unsigned)strtoul(answered + 1, NULL, 10);
+        }
         item.id = ph_json_text(email, "id");
         item.flags = flags_of(email);
         ph_array_push(&listing->items, item);
@@ -169,9 +178,57 @@ static enum sim_outcome change(struct sim_client *client, const struct sim_chang
     }
 }
 
+/* IDS is a JSON array. */
+static json_t *fetch_into(struct sim_client *client, struct sim_cache *cache, const char *ids)
+{
+    json_t *response =
+        call(client, "Email/get", sim_printf("'properties':['keywords','mailboxIds'],'ids':%s", ids));
+    const json_t *found = json_object_get(response, "list");
+    const json_t *missing = json_object_get(response, "notFound");
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        const json_t *email = json_array_get(found, i);
+        json_object_set_new(cache->messages, ph_json_text(email, "id"),
+                            json_string(json_dumps(email, JSON_COMPACT | JSON_SORT_KEYS)));
+    }
+    for (size_t i = 0; i < json_array_size(missing); i++) {
+        json_object_del(cache->messages, json_string_value(json_array_get(missing, i)));
+    }
+    return response;
+}
+
+static enum sim_outcome synchronize(struct sim_client *client, struct sim_cache *cache)
+{
+    while (cache->state != NULL) {
+        json_t *changes = call(client, "Email/changes",
+                               sim_printf("'sinceState':'%s','maxChanges':%d", cache->state, CHANGES_MAX));
+        if (changes == NULL && strstr(client->reply, "cannotCalculateChanges") != NULL) {
+            break;
+        }
+        json_t *ids = json_object_get(changes, "created");
+        const json_t *destroyed = json_object_get(changes, "destroyed");
+        for (size_t i = 0; i < json_array_size(destroyed); i++) {
+            json_object_del(cache->messages, json_string_value(json_array_get(destroyed, i)));
+        }
+        if (changes == NULL || json_array_extend(ids, json_object_get(changes, "updated")) != 0 ||
+            (json_array_size(ids) > 0 && fetch_into(client, cache, text_of(ids)) == NULL)) {
+            return SIM_UNKNOWN;
+        }
+        cache->state = ph_json_text(changes, "newState");
+        if (!ph_json_flag(changes, "hasMoreChanges")) {
+            sim_reach("jmap-changes");
+            return SIM_DONE;
+        }
+    }
+    json_object_clear(cache->messages);
+    cache->state = ph_json_text(fetch_into(client, cache, "[]"), "state");
+    const json_t *ids =
+        cache->state != NULL ? json_object_get(call(client, "Email/query", "'filter':null"), "ids") : NULL;
+    return ids != NULL && fetch_into(client, cache, text_of(ids)) != NULL ? SIM_DONE : SIM_UNKNOWN;
+}
+
 static void forget(struct sim_client *client)
 {
     client->authorization = NULL;
 }
 
-const struct sim_protocol sim_jmap = {"jmap", log_in, list_folders, list, change, forget};
+const struct sim_protocol sim_jmap = {"jmap", log_in, list_folders, list, change, forget, synchronize};

@@ -2,6 +2,7 @@
 /* Checks that each message reaches exactly the people it is for, and stays until one of them deletes it. */
 #include "simulation/world/history.h"
 
+#define QUEUE_LIFETIME (120 * SIM_HOUR) /* outbound.lifetime_seconds */
 enum { ALIAS_DEPTH_MAX = 3 };
 
 /* ---- Recipients ---- */
@@ -72,6 +73,9 @@ struct sim_recipients sim_recipients_of(const struct sim_event *origin)
     struct sim_recipients to = {.is_certain = true};
     if (origin->kind == SIM_DELIVERY) {
         add_address(&to, origin->name, origin, 0);
+        if (origin->second_name != NULL) {
+            add_address(&to, origin->second_name, origin, 0);
+        }
     } else {
         to.possible = origin->kind == SIM_APPEND ? origin->people : SIM_OUTSIDE;
         to.is_certain = sim_is_one(to.possible);
@@ -221,7 +225,7 @@ static void judge_item(const struct sim_event *listing, const struct sim_item *i
 static void judge_delivery(const struct sim_event *origin, struct sim_recipients to)
 {
     const sim_set holder = sim_values(SIM_HOLDER, origin->name, 0, origin);
-    if (origin->outcome == SIM_REFUSED && to.is_certain && to.possible != 0) {
+    if (origin->outcome == SIM_REFUSED && !origin->is_abandoned && to.is_certain && to.possible != 0) {
         sim_violation("mail-refused", to.possible & ~SIM_OUTSIDE, "`%s` on %c: %s", origin->text,
                       'a' + origin->server, origin->reply);
     }
@@ -257,8 +261,7 @@ static struct sighting look_for(unsigned message, sim_set person, int64_t audit_
             continue;
         }
         found.audit = listing;
-        found.has_notice |=
-            has_item(listing, message, true) || has_item(listing, 0, true); /* it need not quote */
+        found.has_notice |= has_item(listing, message, true);
         for (size_t k = 0; k < listing->items.count; k++) {
             if (listing->items.items[k].message == message && !listing->items.items[k].is_notice) {
                 found.copies++;
@@ -289,30 +292,65 @@ static bool may_have_closed(const struct sim_event *origin)
     return sim_values(SIM_CLOSED, "", origin->people, &since) != SIM_OFF;
 }
 
-/* Reports whether the relay got the message, its sender was told, or an administrator may have deleted it. */
-static bool is_settled_outside(const struct sim_event *origin, const struct sim_event *now,
-                               int64_t audit_start)
+/* RECIPIENT is empty for any. */
+static bool has_arrived(const struct sim_event *origin, struct ph_bytes recipient)
 {
     const struct sim_event *event;
     for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
-        if ((event->kind == SIM_ARRIVAL && event->message == origin->message) ||
-            (event->kind == SIM_QUEUE_DELETION && event->outcome != SIM_REFUSED &&
-             event->in_force > origin->start)) {
+        if (event->kind == SIM_ARRIVAL && event->message == origin->message && !event->is_notice &&
+            (recipient.len == 0 || ph_bytes_has_word(ph_bytes_str(event->recipients), recipient))) {
             return true;
         }
-        if (origin->kind == SIM_SUBMISSION_TO_OUTSIDE &&
-            may_have_happened(event, SIM_FOLDER_DELETION, origin->people) &&
-            event->in_force > origin->start) {
-            return true; /* it may have taken the bounce */
+    }
+    return false;
+}
+
+/* The relay refuses only gone. Mail for others bounces when it expires. */
+static bool may_bounce(const struct sim_event *origin, struct ph_bytes recipient, int64_t now)
+{
+    return ph_bytes_has_word(PH_BYTES("gone"), recipient) || now > origin->start + QUEUE_LIFETIME;
+}
+
+/* A folder deletion takes a bounce that it has not listed, if the relay causes one just then. */
+static bool may_take_new_bounce(const struct sim_event *deletion)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL && event->start <= deletion->in_force; i++) {
+        if (event->kind == SIM_RELAY_REFUSAL && event->in_force > deletion->start) {
+            return true;
         }
     }
-    if (origin->kind != SIM_SUBMISSION_TO_OUTSIDE) {
-        return false;
+    return !deletion->is_calm;
+}
+
+/* Reports whether the sender has the bounce, or may have had it. */
+static bool is_returned(const struct sim_event *origin, const struct sim_event *now, int64_t audit_start)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if (may_have_happened(event, SIM_FOLDER_DELETION, origin->people) &&
+            event->in_force > origin->start && may_take_new_bounce(event)) {
+            return true;
+        }
     }
     const struct sighting found = look_for(origin->message, origin->people, audit_start);
     return found.audit == NULL || found.has_notice || may_be_deleted(origin, origin->people, now) ||
            !sim_is_one(origin->people) || sim_values(SIM_FORWARDS, "", origin->people, origin) != SIM_OFF ||
            may_have_closed(origin);
+}
+
+/* Reports whether the relay got the message for each recipient, its sender was told, or an administrator may have deleted it. */
+static bool is_settled_outside(const struct sim_event *origin, const struct sim_event *now,
+                               int64_t audit_start)
+{
+    bool is_settled = origin->kind == SIM_SUBMISSION_TO_OUTSIDE || has_arrived(origin, PH_BYTES(""));
+    for (struct ph_bytes rest = ph_bytes_str(origin->recipients != NULL ? origin->recipients : "");
+         rest.len > 0;) {
+        const struct ph_bytes recipient = ph_bytes_next_word(&rest);
+        is_settled &= has_arrived(origin, recipient) ||
+                      (may_bounce(origin, recipient, audit_start) && is_returned(origin, now, audit_start));
+    }
+    return is_settled || sim_may_be_dequeued(origin);
 }
 
 static void judge_fate(const struct sim_event *origin, struct sim_recipients to, int64_t audit_start)
@@ -360,11 +398,9 @@ static void judge_report(const struct sim_event *origin, struct sim_recipients t
             sim_violation("refusal-had-effect", 0, "`%s` was refused, but is reported as delivered",
                           origin->text);
         }
-        is_owed &= event->confirms != origin->message && !sim_starts(event->text, "destination pause") &&
-                   !(event->kind == SIM_QUEUE_DELETION && event->outcome != SIM_REFUSED &&
-                     event->in_force > origin->start);
+        is_owed &= event->confirms != origin->message && !sim_starts(event->text, "destination pause");
     }
-    if (is_owed) {
+    if (is_owed && !sim_may_be_dequeued(origin)) {
         sim_violation("report-not-sent", to.possible,
                       "`%s` on %c was accepted, and its success report never came", origin->text,
                       'a' + origin->server);

@@ -271,7 +271,9 @@ static void judge_id(struct life *life, const struct sim_event *listing, const s
 static bool concerns(const struct life *life, const struct sim_event *event)
 {
     switch (event->kind) {
-    case SIM_DELETION: return event->message == life->origin->message; /* a refused one may leave \Deleted */
+    case SIM_DELETION: /* a refused one may leave \Deleted */
+        return event->message == life->origin->message &&
+               (event->outcome != SIM_REFUSED || sim_uses(event, "imap"));
     case SIM_FLAG_CHANGE:
     case SIM_COPY:
         return event->outcome != SIM_REFUSED &&

@@ -30,7 +30,14 @@ void sim_link_send(struct sim_link *link, const char *line)
 {
     sim_show(SIM_SHOW_WIRE, "%s #%d > %.*s", link->name, link->fd, (int)strcspn(line, "\r"), line);
     const char *whole = sim_printf("%s\r\n", line);
-    (void)send(link->fd, whole, strlen(whole), 0);
+    if (!link->has_hung_up) {
+        (void)send(link->fd, whole, strlen(whole), 0);
+    }
+    if (link->hangs_up_after > 0 && --link->hangs_up_after == 0) {
+        (void)shutdown(link->fd, SHUT_RDWR);
+        link->has_hung_up = true;
+        sim_reach("client-vanishes");
+    }
 }
 
 static bool receive(struct sim_link *link)

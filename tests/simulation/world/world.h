@@ -75,7 +75,7 @@ const char *sim_server_socket(unsigned server);
 unsigned sim_http(unsigned server, const char *method, const char *path, const char *authorization,
                   const char *body, json_t **out_answer);
 
-/* Starts the relay. It refuses gone@, defers each message for busy@ once, and accepts the rest. */
+/* Starts the relay. The recipient decides what it does; see relay.c. */
 void sim_relay_start(void);
 /* Returns when the relay last deferred a message that it has not seen again, or 0. */
 int64_t sim_relay_last_deferral(void);
@@ -86,6 +86,8 @@ struct sim_link {
     int fd;
     const char *name;
     struct ph_buf input;
+    unsigned hangs_up_after; /* this many more lines; 0: never */
+    bool has_hung_up;
 };
 
 bool sim_link_open(struct sim_link *link, unsigned server, enum sim_port port);
