@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The simulator (docs/internals/simulation.md). It links the shipped libraries unchanged, with its own kernel and Cassandra driver.
+# The simulator (docs/internals/simulation.md). It links the shipped libraries, with its own kernel and Cassandra driver.
 
 simulation_include = include_directories('..')
 # The optimized Cassandra driver is one object, which the linker takes for its compiler built-ins. The simulated driver comes first.
@@ -107,6 +107,13 @@ foreach name : [
   'curl_multi_info_read',
   'curl_multi_remove_handle',
   'ph_account_state_set',
+  'ph_cql_execute',
+  'ph_cql_execute_batch',
+  'ph_cql_make_ready',
+  'ph_cql_prepare',
+  'ph_cql_queue',
+  'ph_deleter_start',
+  'ph_deleter_wants',
   'ph_http_admit_user',
   'ph_http_header',
   'ph_http_is_gone',
@@ -116,12 +123,24 @@ foreach name : [
   'ph_http_server_new',
   'ph_http_server_start',
   'ph_http_server_stop',
+  'ph_mailboxes_new',
   'ph_problem_raise',
   'ph_problems_sweep',
   'ph_resolver_new',
+  'ph_snapshot_load',
 ]
   world_link_args += '-Wl,--wrap=' + name
 endforeach
+
+# These replace their copies in the library: see world/limits.h.
+small_snapshots = static_library(
+  'small-snapshots',
+  files('../../src/mailbox/cluster/view_load.c', '../../src/mailbox/deferred/view_allot.c'),
+  c_args: coverage_args + ['-include', 'simulation/world/limits.h'],
+  include_directories: simulation_include,
+  dependencies: below,
+  build_by_default: false,
+)
 
 executable(
   'posthouse-simulator',
@@ -136,6 +155,7 @@ executable(
     'world/admin.c',
     'world/audit.c',
     'world/client.c',
+    'world/counts.c',
     'world/history.c',
     'world/http.c',
     'world/imap.c',
@@ -148,6 +168,7 @@ executable(
     'world/judge_problems.c',
     'world/judge_queue.c',
     'world/judge_service.c',
+    'world/limits.c',
     'world/link.c',
     'world/main.c',
     'world/output.c',
@@ -160,6 +181,7 @@ executable(
     'world/smtp.c',
   ),
   dependencies: [simulated, test_below, below],
+  objects: small_snapshots.extract_all_objects(recursive: false),
   link_args: world_link_args,
   link_depends: link_needs,
 )

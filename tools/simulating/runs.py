@@ -19,10 +19,14 @@ MEMORY_FILES = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 class Step:
     delay_ms: int
     text: str  # the server, the action and its words
+    after_write: int = 0  # not 0: it starts after this many writes of the previous step's server, and has no delay
 
     @property
     def action(self) -> str:
         return self.text.split()[1]
+
+    def __str__(self) -> str:
+        return f"@{self.after_write} {self.text}" if self.after_write else f"+{self.delay_ms / 1000:.3f} {self.text}"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,13 +45,15 @@ class Plan:
                 site |= dict(re.findall(r"(\w+)=(\S+)", line))
             elif step := re.fullmatch(r"\+(\d+(?:\.\d*)?) +([a-d] +\S.*)", line):
                 steps.append(Step(round(float(step[1]) * 1000), step[2]))
+            elif step := re.fullmatch(r"@([1-9]\d*) +([a-d] +\S.*)", line):
+                steps.append(Step(0, step[2], int(step[1])))
             elif line:
-                raise ValueError(f"line {number}: expected `site KEY=VALUE...` or `+SECONDS SERVER ACTION WORD...`, found {line!r}")
+                raise ValueError(f"line {number}: expected `site KEY=VALUE...` or `+SECONDS|@WRITES SERVER ACTION WORD...`, found {line!r}")
         return Plan(site, tuple(steps))
 
     def __str__(self) -> str:
         site = " ".join(["site", *(f"{key}={value}" for key, value in self.site.items())])
-        return "".join(f"{line}\n" for line in [site, *(f"+{step.delay_ms / 1000:.3f} {step.text}" for step in self.steps)])
+        return "".join(f"{line}\n" for line in [site, *self.steps])
 
     def with_site(self, **changes: object) -> "Plan":
         return Plan(self.site | {key: str(value) for key, value in changes.items()}, self.steps)
@@ -70,6 +76,7 @@ class Run:
     violations: list[Violation] = dataclasses.field(default_factory=list)
     operations: set[str] = dataclasses.field(default_factory=set)  # the drawn commands that succeeded
     reached: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)  # rare paths
+    statements: dict[str, int] = dataclasses.field(default_factory=dict)  # how often each prepared one ran
     digest: str = ""
     seconds: int = 0  # of virtual time
     requests: int = 0  # to Cassandra
@@ -86,6 +93,11 @@ class PlanError(ValueError):
 @dataclasses.dataclass(frozen=True)
 class Simulator:
     program: pathlib.Path
+    env: dict[str, str] = dataclasses.field(default_factory=dict)
+
+    def names_of(self, subject: str) -> list[str]:
+        """SUBJECT is `faults` or `paths`."""
+        return subprocess.check_output([self.program, subject], text=True).split()
 
     def draw(self, seed: int, profile: str | None = None, theme: str | None = None) -> Plan:
         command = [str(self.program), "draw", str(seed), profile or "", *([theme] if theme else [])]
@@ -95,7 +107,7 @@ class Simulator:
         # The simulator does not get the environment, which could change the run.
         with tempfile.TemporaryDirectory(prefix="posthouse-", dir=MEMORY_FILES) as directory:
             done = subprocess.run([self.program, "run", directory, show], input=str(plan), capture_output=True, text=True,
-                                  errors="replace", env={"ASAN_OPTIONS": "detect_leaks=0"}, check=False)
+                                  errors="replace", env={"ASAN_OPTIONS": "detect_leaks=0"} | self.env, check=False)
         if done.returncode == os.EX_DATAERR:
             raise PlanError(done.stderr.strip())
         run = Run(plan)
@@ -107,6 +119,8 @@ class Simulator:
                     run.operations.add(name)
                 case ["reached", path]:
                     run.reached[path] += 1
+                case ["statement", name, count]:
+                    run.statements[name] = int(count)
                 case ["end", digest, seconds, requests]:
                     run.digest, run.seconds, run.requests = digest, int(seconds), int(requests)
                 case _:

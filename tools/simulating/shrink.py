@@ -7,22 +7,23 @@ from collections.abc import Callable, Iterator
 
 from simulating.runs import Plan, Run, Simulator, Step, Violation
 
-SIMPLEST_SITE = {"preemption": "0", "nodes": "1", "notifications": "0", "vault_days": "0", "digests": "0", "delay_ms": "20"}
+SIMPLEST_SITE = {"preemption": "0", "nodes": "1", "notifications": "0", "vault_days": "0", "digests": "0", "delay_ms": "20",
+                 "threshold": "0"}
 
 
 def without(plan: Plan, unwanted: set[int]) -> Plan:
-    """The other steps keep their times."""
+    """The other steps keep their times. One that waits for the writes of an unwanted step takes its place."""
     steps, carried = [], 0
     for index, step in enumerate(plan.steps):
         carried += step.delay_ms
         if index not in unwanted:
-            steps.append(Step(carried, step.text))
+            steps.append(step if step.after_write and index - 1 not in unwanted else Step(carried, step.text))
             carried = 0
     return Plan(plan.site, tuple(steps))
 
 
 def with_pauses_up_to(plan: Plan, limit_ms: int) -> Plan:
-    return Plan(plan.site, tuple(Step(min(step.delay_ms, limit_ms), step.text) for step in plan.steps))
+    return Plan(plan.site, tuple(Step(min(step.delay_ms, limit_ms), step.text, step.after_write) for step in plan.steps))
 
 
 def simpler_sites(plan: Plan) -> Iterator[Plan]:

@@ -420,6 +420,7 @@ void sim_audit(void)
         sim_pass(LONGEST_RETRY);
     }
     try_all_secrets();
+    sim_give_freed_names();
     accounts all = find_accounts();
     sim_judge_listings(); /* before the audit excuses anybody */
     sim_judge_mail(sim_now());

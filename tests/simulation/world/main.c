@@ -3,6 +3,7 @@
  * One run of the simulator. tools/simulate calls it, and docs/internals/simulation.md describes it.
  *
  *     posthouse-simulator actions                  lists the actions with their words
+ *     posthouse-simulator faults | paths           lists the names of the faults, or of the rare paths
  *     posthouse-simulator draw SEED [PROFILE [THEME]]   prints the plan of a seed; an empty PROFILE is drawn
  *     posthouse-simulator run DIRECTORY [TOPICS]   runs the plan on standard input; the servers' files go into DIRECTORY
  *
@@ -80,9 +81,9 @@ static unsigned parse_topics(const char *list)
 
 int main(int argc, char **argv)
 {
-    if (argc == 2 && strcmp(argv[1], "actions") == 0) {
+    if (argc == 2 && ph_bytes_has_word(PH_BYTES("actions faults paths"), ph_bytes_str(argv[1]))) {
         sim_output_open(0);
-        sim_actions_print();
+        (argv[1][0] == 'a' ? sim_actions_print : argv[1][0] == 'f' ? sim_faults_print : sim_paths_print)();
         _Exit(EX_OK);
     }
     sim_plan plan = {0};
@@ -91,7 +92,7 @@ int main(int argc, char **argv)
         argc >= 3 && strcmp(argv[1], "draw") == 0 && ph_bytes_to_u64(ph_bytes_str(argv[2]), &seed);
     if (!draws && (argc < 3 || strcmp(argv[1], "run") != 0)) {
         fputs(
-            "usage: posthouse-simulator actions | draw SEED [PROFILE [THEME]] | run DIRECTORY [TOPICS] < PLAN\n",
+            "usage: posthouse-simulator actions | faults | paths | draw SEED [PROFILE [THEME]] | run DIRECTORY [TOPICS] < PLAN\n",
             stderr);
         return EX_USAGE;
     }
@@ -118,6 +119,7 @@ int main(int argc, char **argv)
             (*area)->after_audit();
         }
     }
+    sim_counts_print();
     sim_report("end\t%016" PRIx64 "\t%" PRId64 "\t%" PRIu64, sim_digest(), (sim_now() - start) / SIM_SECOND,
                sim_cassandra.requests);
     _Exit(EX_OK); /* the servers are still running */

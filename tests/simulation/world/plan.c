@@ -6,7 +6,13 @@
 #include "base/mem.h"
 
 enum { FOCUS_PERCENT = 65, RIVAL_PERCENT = 33, PAST_SECONDS = 65, NUMBER_MAX = 600, ACTIONS_MAX = 256 };
-enum { THEMED_PLANS_PERCENT = 60, THEMED_STEPS_PERCENT = 70 };
+enum { THEMED_PLANS_PERCENT = 60, THEMED_STEPS_PERCENT = 70, ADDED_USERS_MAX = 30 };
+enum { RELAPSE_PERCENT = 40, RELAPSE_SECONDS_MAX = 80, HEIR_PERCENT = 45 };
+
+/* They write in many stages, so they get more rivals. tools/simulating/sweep.py interrupts them at each write. */
+static const char long_actions[] =
+    "remove-user rename-user rename-user-without-alias lockdown leave rename-folder "
+    "delete-folder admin-delete-folder admin-clear move";
 
 struct sim_settings sim_settings;
 
@@ -41,11 +47,17 @@ static const struct sim_option options[] = {
     {0},
 };
 
-static const struct sim_area common = {.pools = pools, .options = options};
+static const struct sim_theme themes[] = {
+    {"heirs", "remove-user remove-user rename-user-without-alias rename-user add-user forward set set "
+              "create-app-password redirecting-script point-alias create-folder deliver deliver read"},
+    {0},
+};
+
+static const struct sim_area common = {.pools = pools, .options = options, .themes = themes};
 
 const struct sim_area *const sim_areas[] = {&common,           &sim_mail_area,  &sim_account_area,
                                             &sim_setting_area, &sim_token_area, &sim_storage_area,
-                                            &sim_domain_area,  &sim_fault_area, NULL};
+                                            &sim_domain_area,  &sim_fault_area, &sim_limit_area, NULL};
 
 /* Declares ROW, and loops over the rows of LIST in all areas. KEY is 0 in the last row of a list. */
 #define EACH_ROW(row, list, key)                                                \
@@ -97,6 +109,8 @@ struct drawing {
     unsigned weights[ACTIONS_MAX];
     const struct sim_theme *theme; /* may be NULL */
     const char *focus;             /* the user whom most steps concern */
+    bool has_faults;
+    unsigned added_users;
     sim_plan *plan;
 };
 
@@ -127,18 +141,49 @@ static struct sim_step draw_step(struct drawing *d, const struct sim_action *act
     return step;
 }
 
-static const struct sim_action *draw_action(struct drawing *d)
+static bool is_fault(const struct sim_action *action)
 {
-    if (d->theme != NULL && sim_chance(&d->random, THEMED_STEPS_PERCENT)) {
-        return find_action(draw_from(&d->random, d->theme->actions));
-    }
-    size_t chosen = 0;
+    return action->group == SIM_FAULTS;
+}
+
+static bool names_user(const struct sim_action *action)
+{
+    return action->words[0] != '\0' && strchr("uwa", action->words[0]) != NULL;
+}
+
+static bool is_one_of(const struct sim_action *action, const char *names)
+{
+    return ph_bytes_has_word(ph_bytes_str(names), ph_bytes_str(action->name));
+}
+
+/* Draws among the actions of the plan, or with FITS among all that fit. */
+static const struct sim_action *draw_weighted(struct drawing *d, bool (*fits)(const struct sim_action *))
+{
+    const struct sim_action *chosen = NULL;
     unsigned total = 0;
-    for (size_t i = 0; i < ACTIONS_MAX; i++) {
-        total += d->weights[i];
-        chosen = d->weights[i] > 0 && sim_below(&d->random, total) < d->weights[i] ? i : chosen;
+    size_t index = 0;
+    EACH_ROW (action, actions, name) {
+        const unsigned weight = fits == NULL ? d->weights[index++] : fits(action) ? action->weight : 0;
+        total += weight;
+        chosen = weight > 0 && sim_below(&d->random, total) < weight ? action : chosen;
     }
-    return action_at(chosen);
+    return chosen;
+}
+
+static const struct sim_action *draw_action(struct drawing *d, bool (*fits)(const struct sim_action *))
+{
+    const struct sim_action *action = d->theme != NULL && sim_chance(&d->random, THEMED_STEPS_PERCENT)
+                                          ? find_action(draw_from(&d->random, d->theme->actions))
+                                          : NULL;
+    return action != NULL && (fits == NULL || fits(action)) ? action : draw_weighted(d, fits);
+}
+
+/* The model has room for about 60 people, and the audit adds some. */
+static void add_step(struct drawing *d, struct sim_step step)
+{
+    if (!sim_starts(step.action->name, "add-user") || d->added_users++ < ADDED_USERS_MAX) {
+        ph_array_push(d->plan, step);
+    }
 }
 
 /* Each group is in a third of the plans, and each of its actions in most of those. Mail is in all. */
@@ -148,6 +193,7 @@ static void draw_weights(struct drawing *d)
     for (size_t i = 0; i < SIM_GROUPS; i++) {
         has_group[i] = i == SIM_MAIL || sim_chance(&d->random, i == SIM_FAULTS ? 80 : 33);
     }
+    d->has_faults = has_group[SIM_FAULTS];
     const struct sim_action *action;
     for (size_t i = 0; i < ACTIONS_MAX && (action = action_at(i)) != NULL; i++) {
         const unsigned percent = action->group == SIM_MAIL ? 100 : action->group == SIM_FAULTS ? 50 : 75;
@@ -162,23 +208,123 @@ static int64_t draw_delay(struct sim_random *random)
            SIM_MS;
 }
 
-/* Some steps get a rival: the same action on the next server, at nearly the same time, usually with one word drawn again. */
+/* Places STEP within the last one, which may take a few writes and milliseconds, or many. */
+static void add_within(struct drawing *d, struct sim_step step, bool is_long)
+{
+    const int64_t scale = INT64_C(2) << sim_below(&d->random, is_long ? 6 : 3);
+    const bool counts_writes = sim_chance(&d->random, is_long ? 70 : 40);
+    step.after_write = counts_writes ? (unsigned)sim_between(&d->random, 1, scale) : 0;
+    step.delay = counts_writes ? 0 : sim_between(&d->random, 0, scale * 10) * SIM_MS;
+    add_step(d, step);
+}
+
+/* A rival is the same action, usually with one word drawn again, or any action on the same user. */
+static struct sim_step draw_rival(struct drawing *d, const struct sim_step *first)
+{
+    struct sim_step rival = *first;
+    if (names_user(first->action) && sim_chance(&d->random, 65)) {
+        rival = draw_step(d, draw_action(d, names_user), 0);
+        rival.words[0] = strcmp(first->words[0], pool_of('l')) == 0 ? d->focus : first->words[0];
+        return rival;
+    }
+    const size_t word =
+        sim_chance(&d->random, 25) ? 0 : sim_below(&d->random, strlen(rival.action->words) + 1);
+    rival.server = sim_below(&d->random, sim_settings.servers);
+    if (rival.action->words[word] != '\0') {
+        rival.words[word] = draw_word(d, rival.action->words[word], 0);
+    }
+    return rival;
+}
+
+/* A short fault may hold up the first step or its writes, so that the rivals meet it halfway. */
+static void draw_rivals(struct drawing *d, const struct sim_step *first, bool is_long)
+{
+    const bool is_disturbed = d->has_faults && sim_chance(&d->random, is_long ? 40 : 10);
+    if (is_disturbed) {
+        struct sim_step fault =
+            draw_step(d, find_action(draw_from(&d->random, "lag lag lag pause pause kill timeouts cut")), 0);
+        fault.server = first->server;
+        fault.words[0] = draw_from(&d->random, "1 1 3 10");
+        add_within(d, fault, is_long);
+    }
+    for (int64_t i = 0, count = is_long ? sim_between(&d->random, 1, 3) : 1; i < count; i++) {
+        struct sim_step rival = draw_rival(d, first);
+        if (i == 0 && !is_disturbed) {
+            add_within(d, rival, is_long);
+        } else {
+            rival.after_write = 0;
+            rival.delay = sim_between(&d->random, 0, sim_chance(&d->random, 50) ? 50 : 600) * SIM_MS;
+            add_step(d, rival);
+        }
+    }
+}
+
+/* The next fault starts shortly after the end of FIRST, while the servers recover from it. */
+static void draw_relapse(struct drawing *d, const struct sim_step *first)
+{
+    const char unit = first->action->words[0];
+    if ((unit != 's' && unit != 't') || sim_number(first->words[0]) > RELAPSE_SECONDS_MAX) {
+        return;
+    }
+    int64_t left = sim_number(first->words[0]) * SIM_SECOND;
+    for (int i = 0; i < 2; i++) {
+        const int64_t delay = sim_between(&d->random, 0, left / SIM_MS) * SIM_MS;
+        add_step(d, draw_step(d, draw_action(d, names_user), delay));
+        left -= delay;
+    }
+    const bool is_same = sim_chance(&d->random, 50);
+    struct sim_step next =
+        draw_step(d, is_same ? first->action : draw_weighted(d, is_fault), left + draw_delay(&d->random));
+    next.server = sim_chance(&d->random, 60) ? first->server : next.server;
+    add_step(d, next);
+}
+
+/* The new holder of NAME may look at their account before or after the first message. */
+static void draw_heir(struct drawing *d, const char *name)
+{
+    static const char *const actions[] = {"add-user", "read", "deliver", "read"};
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
+        struct sim_step step = draw_step(d, find_action(actions[i]), SIM_SECOND + draw_delay(&d->random));
+        step.words[0] = name;
+        if (i == 0 || sim_chance(&d->random, 60)) {
+            add_step(d, step);
+        }
+    }
+}
+
 static void draw_episode(struct drawing *d)
 {
+    const char *freed = NULL;
     d->focus = sim_chance(&d->random, 70) ? d->focus : draw_from(&d->random, "ann bob cat");
-    for (int64_t left = sim_between(&d->random, 10, 40); left > 0; left--) {
-        struct sim_step step = draw_step(d, draw_action(d), draw_delay(&d->random));
-        ph_array_push(d->plan, step);
-        if (step.action->group != SIM_FAULTS && sim_chance(&d->random, RIVAL_PERCENT)) {
-            const size_t word =
-                sim_chance(&d->random, 25) ? 0 : sim_below(&d->random, strlen(step.action->words) + 1);
-            step.delay = sim_between(&d->random, 0, 20) * SIM_MS;
-            step.server = (step.server + 1) % (unsigned)sim_settings.servers;
-            if (step.action->words[word] != '\0') {
-                step.words[word] = draw_word(d, step.action->words[word], 0);
+    const size_t end = d->plan->count + (size_t)sim_between(&d->random, 14, 54);
+    while (d->plan->count < end) {
+        const struct sim_step step = draw_step(d, draw_action(d, NULL), draw_delay(&d->random));
+        const bool is_long = is_one_of(step.action, long_actions);
+        add_step(d, step);
+        if (is_fault(step.action)) {
+            if (d->theme != NULL && sim_chance(&d->random, RELAPSE_PERCENT)) {
+                draw_relapse(d, &step);
             }
-            ph_array_push(d->plan, step);
+        } else if (sim_chance(&d->random, is_long ? 2 * RIVAL_PERCENT : RIVAL_PERCENT)) {
+            draw_rivals(d, &step, is_long);
         }
+        freed = is_one_of(step.action, "remove-user rename-user-without-alias") ? step.words[0] : freed;
+        if (freed != NULL && sim_chance(&d->random, HEIR_PERCENT)) {
+            draw_heir(d, freed);
+            freed = NULL;
+        }
+    }
+}
+
+/* A theme starts with mail in the folders of the user whom most steps concern. */
+static void draw_first_mail(struct drawing *d)
+{
+    static const char *const actions[] = {"create-folder", "deliver-burst", "append", "append"};
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
+        struct sim_step step = draw_step(d, find_action(actions[i]), SIM_SECOND);
+        step.words[0] = d->focus;
+        step.words[2] = strlen(step.action->words) > 2 ? "Lists" : NULL;
+        add_step(d, step);
     }
 }
 
@@ -229,6 +375,9 @@ void sim_plan_draw(uint64_t seed, const char *profile, const char *theme, sim_pl
     sim_settings.profile = profile != NULL ? profile : sim_settings.profile;
     draw_weights(&d);
     draw_past(&d);
+    if (d.theme != NULL) {
+        draw_first_mail(&d);
+    }
     for (int64_t left = sim_between(&d.random, 1, 3); left > 0; left--) {
         draw_episode(&d);
         if (left > 1 || sim_chance(&d.random, 30)) {
@@ -256,7 +405,12 @@ void sim_plan_print(const sim_plan *plan)
     }
     sim_report("%s", site);
     for (size_t i = 0; i < plan->count; i++) {
-        sim_report("+%.3f %s", (double)plan->items[i].delay / SIM_SECOND, sim_step_text(&plan->items[i]));
+        const struct sim_step *step = &plan->items[i];
+        if (step->after_write != 0) {
+            sim_report("@%u %s", step->after_write, sim_step_text(step));
+        } else {
+            sim_report("+%.3f %s", (double)step->delay / SIM_SECOND, sim_step_text(step));
+        }
     }
 }
 
@@ -343,13 +497,24 @@ void sim_actions_print(void)
     }
 }
 
+void sim_faults_print(void)
+{
+    EACH_ROW (action, actions, name) {
+        if (is_fault(action)) {
+            sim_report("%s", action->name);
+        }
+    }
+}
+
 static struct sim_step read_step(const char *line)
 {
     struct ph_bytes rest = ph_bytes_str(line);
-    struct sim_step step = {.delay = (int64_t)(strtod(take_word(&rest), NULL) * 1000 + 0.5) * SIM_MS};
+    const char *start = take_word(&rest);
+    struct sim_step step = {.delay = (int64_t)(strtod(start, NULL) * 1000 + 0.5) * SIM_MS,
+                            .after_write = start[0] == '@' ? sim_number(start + 1) : 0};
     step.server = (unsigned)(take_word(&rest)[0] - 'a');
     step.action = find_action(take_word(&rest));
-    bool is_valid = line[0] == '+' && step.server < sim_settings.servers;
+    bool is_valid = (line[0] == '+' || step.after_write != 0) && step.server < sim_settings.servers;
     for (size_t i = 0; step.action->words[i] != '\0'; i++) {
         step.words[i] = take_word(&rest);
         is_valid &= is_valid_word(step.words[i], step.action->words[i]);

@@ -4,6 +4,8 @@
  * in it, so any step can be left out. As text, a step is its delay after the start of the previous one, a server, an action and words:
  *
  *     +0.250 b rename-folder ann imap Lists Old
+ *
+ * With @N for the delay, it starts when the previous step's server has sent N writes to Cassandra, or when that step has ended.
  */
 #ifndef SIM_WORLD_PLAN_H
 #define SIM_WORLD_PLAN_H
@@ -21,6 +23,7 @@ struct sim_step {
     unsigned server;
     const struct sim_action *action;
     const char *words[SIM_WORDS_MAX];
+    unsigned after_write; /* N of @N, or 0 */
 };
 
 /* A plan draws from some of these groups, so that their actions meet more often. */
@@ -81,6 +84,7 @@ struct sim_area {
 
 extern const struct sim_area sim_mail_area, sim_account_area, sim_setting_area, sim_fault_area;
 extern const struct sim_area sim_token_area, sim_storage_area, sim_domain_area;
+extern const struct sim_area sim_limit_area;
 /* Ends with NULL. */
 extern const struct sim_area *const sim_areas[];
 /* It waits for all steps and faults to end, and lets its word's number of hours pass. */
@@ -93,11 +97,22 @@ void sim_plan_draw(uint64_t seed, const char *profile, const char *theme, sim_pl
 void sim_plan_read(FILE *file, sim_plan *plan);
 void sim_plan_print(const sim_plan *plan);
 void sim_actions_print(void);
+void sim_faults_print(void);
 const char *sim_step_text(const struct sim_step *step);
 /* Returns the names of the settings for the letter k, and of the maintenance commands for m, separated by spaces. */
 const char *sim_setting_pool(char letter);
 unsigned sim_number(const char *word);
 #define sim_refuse_plan(...) (fprintf(stderr, __VA_ARGS__), _Exit(EX_DATAERR))
+
+/* ---- Counts ---- */
+
+void sim_paths_print(void);
+/* Prints how often each prepared statement ran, and the paths that this shows. */
+void sim_counts_print(void);
+/* Returns how many writes SERVER has sent to Cassandra. */
+uint64_t sim_writes(unsigned server);
+/* Wakes WAITERS when that number becomes COUNT. */
+void sim_wake_at_write(unsigned server, uint64_t count, struct sim_waiters *waiters);
 
 /* ---- Shared by the actions and the audit ---- */
 
@@ -129,6 +144,8 @@ void sim_await_calm(void);
 /* Lets DURATION pass. Most of it is a leap, after which background work gets time to run. */
 void sim_pass(int64_t duration);
 void sim_run_plan(const sim_plan *plan);
+/* Gives each name that was freed to a new person, who gets a message. */
+void sim_give_freed_names(void);
 /* The end of every run. */
 void sim_audit(void);
 

@@ -104,6 +104,7 @@ static void take_log_line(const struct sim_process *process, struct ph_bytes byt
     const char *line = ph_arena_strdup(sim_arena(), ph_bytes_first(bytes, bytes.len - 1));
     const char *rest = strstr(line, "level=");
     servers[process->host[0] - 'a'].is_ready |= strstr(line, "event=ready") != NULL;
+    sim_count_log_line(line);
     sim_show(SIM_SHOW_LOG, "%s %s", process->host, rest != NULL ? rest : line);
     if (strstr(line, " error=bug") != NULL || strstr(line, " error=corrupt") != NULL) {
         sim_violation("error-logged", 0, "server %s logs: %s", process->host, rest != NULL ? rest : line);

@@ -51,6 +51,8 @@ void sim_show(enum sim_topic topic, const char *format, ...) PH_PRINTF(2, 3);
 void sim_report(const char *format, ...) PH_PRINTF(1, 2);
 /* Counts that the run has reached a rare path. An area declares its name. */
 void sim_reach(const char *path);
+/* Counts the paths that a line of a server's log shows. */
+void sim_count_log_line(const char *line);
 struct ph_arena *sim_arena(void);
 #define sim_printf(...) ph_arena_printf(sim_arena(), __VA_ARGS__)
 

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lowers the product's thresholds. Times stay, because the proofs depend on them. */
+#include "simulation/world/limits.h"
+
+#include "base/local.h"
+#include "mailbox/deleter/deleter-private.h"
+#include "mailbox/mailbox-private.h"
+#include "simulation/kernel/kernel-private.h"
+#include "simulation/world/plan.h"
+
+enum { BACKLOG_DELETIONS = 8 };
+
+static uint64_t threshold;
+
+unsigned sim_threshold(unsigned usual)
+{
+    return threshold != 0 && threshold < usual ? (unsigned)threshold : usual;
+}
+
+WRAP(int, ph_mailboxes_new, const struct ph_mailboxes_options *options, struct ph_mailboxes **out_mailboxes,
+     struct ph_error *err)
+{
+    struct ph_mailboxes_options lowered = *options;
+    lowered.floor_deletions = threshold != 0 ? (unsigned)threshold : options->floor_deletions;
+    PH_TRY(REAL(ph_mailboxes_new)(&lowered, out_mailboxes, err));
+    struct ph_mailbox_caps *caps = &(*out_mailboxes)->caps;
+    caps->append_batch_max = sim_threshold(caps->append_batch_max);
+    caps->flag_batch_max = sim_threshold(caps->flag_batch_max);
+    caps->maildrop_delete_batch_max = sim_threshold(caps->maildrop_delete_batch_max);
+    return PH_OK;
+}
+
+WRAP(bool, ph_deleter_wants, struct ph_mailboxes *mailboxes, size_t count)
+{
+    const bool is_large = count >= sim_threshold(PH_DELETER_MESSAGES_MIN);
+    return REAL(ph_deleter_wants)(mailboxes, is_large ? count + PH_DELETER_MESSAGES_MIN : count);
+}
+
+WRAP(int, ph_deleter_start, struct ph_mailboxes *mailboxes, unsigned messages_per_second, size_t backlog_max,
+     struct ph_error *err)
+{
+    return REAL(ph_deleter_start)(mailboxes, sim_threshold(messages_per_second),
+                                  threshold != 0 ? threshold * BACKLOG_DELETIONS : backlog_max, err);
+}
+
+static const struct sim_option options[] = {
+    {"threshold", &threshold, "0 0 1 1 2 3 5"},
+    {0},
+};
+
+static const struct sim_theme themes[] = {
+    {"thresholds",
+     "deliver deliver deliver-burst read read watch delete delete delete flag flag move copy append admin-clear restart",
+     "threshold=1"},
+    {0},
+};
+
+const struct sim_area sim_limit_area = {.options = options, .themes = themes};
