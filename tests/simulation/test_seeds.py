@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fixed seeds have no violation that the known faults do not explain. Runs can be repeated, and failures are shortened."""
 
-import os
 import re
 import shlex
 import subprocess
@@ -13,7 +12,7 @@ from simulating.runs import ROOT, Plan, PlanError
 from support import checkers
 from support.posthouse import BINARY
 
-SEEDS = range(1, 1001 if "POSTHOUSE_TEST_LONG" in os.environ else 81)
+SEEDS = range(1, 81)  # test_search.py has the long run
 PROFILES = ["deferred", "lwt-free", "lwt"]
 
 
@@ -31,7 +30,7 @@ def test_seed(simulator, seed):
 
 
 def test_the_seeds_cover_every_kind_of_site(simulator):
-    sites = [simulator.draw(seed).site for seed in SEEDS[:80]]
+    sites = [simulator.draw(seed).site for seed in SEEDS]
     assert {(site["profile"], site["nodes"]) for site in sites} == {(profile, nodes) for profile in PROFILES for nodes in "13"}
     assert {site["servers"] for site in sites} == set("234")
 
@@ -42,7 +41,7 @@ def test_a_harsh_plan_has_the_same_steps_and_more_faults(simulator):
     added = [step for step in harder.steps if step not in plan.steps]
     assert [step for step in harder.steps if step in plan.steps] == list(plan.steps) and harder == harsh.harden(plan, 1)
     assert len(added) > len(plan.steps) / 10 and {step.action for step in added} <= set(harsh.FAULTS)
-    assert simulator.run(harder).violations == []
+    assert known.unexplained(simulator.run(harder), known.faults()) == []
 
 
 @pytest.mark.parametrize("profile", PROFILES)
@@ -61,7 +60,7 @@ def test_a_failure_is_shortened_and_can_be_replayed(tmp_path):
     (tmp_path / "long.plan").write_text(noise + (ROOT / "tests/simulation/bugs/no-change-records.plan").read_text() + noise)
     done = simulate("--plan", tmp_path / "long.plan", "--kind", "deleted-mail-listed", "--jobs", 1)
     assert done.returncode == 1, done.stderr
-    steps = re.findall(r"^\+\S+ \w (.*)", done.stdout, re.MULTILINE)
+    steps = re.findall(r"^[+@]\S+ \w (.*)", done.stdout, re.MULTILINE)
     assert steps and all(" ann" in step for step in steps), done.stdout
     replay = shlex.split(re.search(r"^Replay it with: tools/simulate (.*)", done.stdout, re.MULTILINE)[1])
     again = simulate(*replay)

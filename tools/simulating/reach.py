@@ -9,11 +9,20 @@ from simulating.runs import Run
 
 # The statements that a running server prepares and that no plan can make it send, by reason.
 OUT_OF_REACH = {
+    "they copy, back up or restore a store, which no plan does":
+        "MIGRATE_ACME_STATES MIGRATE_ANNOTATIONS* MIGRATE_AUDIT_RECORDS MIGRATE_DIRECTORY_LINKS MIGRATE_DKIM_KEYS* MIGRATE_DOMAIN* "
+        "MIGRATE_IMPORTED* MIGRATE_MAILBOXES_OF MIGRATE_PROCESSES MIGRATE_SECRETS MIGRATE_SUBMISSION* MIGRATE_SUBSCRIPTIONS* "
+        "MIGRATE_USER_*",
+    "they fill the account index of an older keyspace": "ACCOUNT_INDEX_FILL_* MIGRATE_USERS MIGRATE_MAPPINGS",
+    "ACME and LDAP are not simulated": "ACME_STATE_* DIRECTORY_LINK_*",
+    "mail leaves through a relay, so no MTA-STS policy is fetched": "STS_POLICY_*",
+    "no plan imports mail": "IMPORTED_ABSENT IMPORTED_GET IMPORTED_INSERT IMPORTED_LIST IMPORTED_SET_FLAGS",
+    "no plan makes a DKIM key, because OpenSSL would make a different one in each run": "DKIM_KEY_PUT",
 }  # fmt: skip
 
 
-def is_out_of_reach(statement: str) -> bool:
-    return any(fnmatch.fnmatchcase(statement, pattern) for patterns in OUT_OF_REACH.values() for pattern in patterns.split())
+def matching(statements: list[str], patterns: str) -> set[str]:
+    return {name for pattern in patterns.split() for name in fnmatch.filter(statements, pattern)}
 
 
 def paragraph(title: str, items: list[str]) -> str:
@@ -33,7 +42,8 @@ class Reach:
         return sorted(path for path, runs in self.paths.items() if runs == 0)
 
     def missed_statements(self) -> list[str]:
-        return sorted(name for name, count in self.statements.items() if count == 0 and not is_out_of_reach(name))
+        idle = [name for name, count in self.statements.items() if count == 0]
+        return sorted(set(idle) - matching(idle, " ".join(OUT_OF_REACH.values())))
 
     def describe(self, names_statements: bool) -> str:
         ran, missed = len(+self.statements), self.missed_statements()

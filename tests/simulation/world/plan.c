@@ -8,6 +8,7 @@
 enum { FOCUS_PERCENT = 65, RIVAL_PERCENT = 33, PAST_SECONDS = 65, NUMBER_MAX = 600, ACTIONS_MAX = 256 };
 enum { THEMED_PLANS_PERCENT = 60, THEMED_STEPS_PERCENT = 70, ADDED_USERS_MAX = 30 };
 enum { RELAPSE_PERCENT = 40, RELAPSE_SECONDS_MAX = 80, HEIR_PERCENT = 45 };
+enum { AFTER_THE_END = 999 }; /* more writes than a step sends */
 
 /* They write in many stages, so they get more rivals. tools/simulating/sweep.py interrupts them at each write. */
 static const char long_actions[] =
@@ -211,7 +212,7 @@ static int64_t draw_delay(struct sim_random *random)
 /* Places STEP within the last one, which may take a few writes and milliseconds, or many. */
 static void add_within(struct drawing *d, struct sim_step step, bool is_long)
 {
-    const int64_t scale = INT64_C(2) << sim_below(&d->random, is_long ? 6 : 3);
+    const int64_t scale = INT64_C(2) << sim_below(&d->random, is_long ? 8 : 4);
     const bool counts_writes = sim_chance(&d->random, is_long ? 70 : 40);
     step.after_write = counts_writes ? (unsigned)sim_between(&d->random, 1, scale) : 0;
     step.delay = counts_writes ? 0 : sim_between(&d->random, 0, scale * 10) * SIM_MS;
@@ -259,6 +260,21 @@ static void draw_rivals(struct drawing *d, const struct sim_step *first, bool is
     }
 }
 
+/* Freezes a rival on another server between two of its writes, so that STEP overtakes it after its checks. */
+static void draw_overtaken(struct drawing *d, struct sim_step *step)
+{
+    const unsigned servers = (unsigned)sim_settings.servers;
+    struct sim_step rival = draw_rival(d, step);
+    rival.delay = step->delay;
+    rival.server = (step->server + 1 + sim_below(&d->random, servers - 1)) % servers;
+    add_step(d, rival);
+    add_step(d, (struct sim_step){.server = rival.server,
+                                  .action = find_action("pause"),
+                                  .words = {draw_from(&d->random, "3 10 10 20")},
+                                  .after_write = (unsigned)sim_between(&d->random, 1, 6)});
+    step->delay = 0;
+}
+
 /* The next fault starts shortly after the end of FIRST, while the servers recover from it. */
 static void draw_relapse(struct drawing *d, const struct sim_step *first)
 {
@@ -279,14 +295,21 @@ static void draw_relapse(struct drawing *d, const struct sim_step *first)
     add_step(d, next);
 }
 
-/* The new holder of NAME may look at their account before or after the first message. */
+/* The new holder of NAME may look at their account before the first message. Both may happen before every server has heard of them. */
 static void draw_heir(struct drawing *d, const char *name)
 {
     static const char *const actions[] = {"add-user", "read", "deliver", "read"};
+    const bool is_prompt = sim_chance(&d->random, 60);
     for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
-        struct sim_step step = draw_step(d, find_action(actions[i]), SIM_SECOND + draw_delay(&d->random));
+        struct sim_step step = draw_step(d, find_action(actions[i]), draw_delay(&d->random));
         step.words[0] = name;
-        if (i == 0 || sim_chance(&d->random, 60)) {
+        if (i == 0) {
+            step.delay += sim_between(&d->random, 1, 10) * SIM_SECOND;
+        } else if (is_prompt) {
+            step.delay = 0;
+            step.after_write = AFTER_THE_END;
+        }
+        if (i == 0 || sim_chance(&d->random, 75)) {
             add_step(d, step);
         }
     }
@@ -298,8 +321,11 @@ static void draw_episode(struct drawing *d)
     d->focus = sim_chance(&d->random, 70) ? d->focus : draw_from(&d->random, "ann bob cat");
     const size_t end = d->plan->count + (size_t)sim_between(&d->random, 14, 54);
     while (d->plan->count < end) {
-        const struct sim_step step = draw_step(d, draw_action(d, NULL), draw_delay(&d->random));
+        struct sim_step step = draw_step(d, draw_action(d, NULL), draw_delay(&d->random));
         const bool is_long = is_one_of(step.action, long_actions);
+        if (d->has_faults && !is_fault(step.action) && sim_chance(&d->random, is_long ? 40 : 3)) {
+            draw_overtaken(d, &step);
+        }
         add_step(d, step);
         if (is_fault(step.action)) {
             if (d->theme != NULL && sim_chance(&d->random, RELAPSE_PERCENT)) {
