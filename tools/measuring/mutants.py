@@ -7,6 +7,7 @@ import os
 import random
 import shutil
 import subprocess
+from typing import Any
 
 from measuring import counts
 from measuring.areas import area_of
@@ -24,15 +25,23 @@ class Mutant:
     change: str
     condition: counts.Condition
 
+    @staticmethod
+    def read(fields: dict[str, Any]) -> "Mutant":
+        return Mutant(fields["number"], fields["change"], counts.Condition(**fields["condition"]))
+
     def __str__(self) -> str:
         return f"{self.number:3} src/{self.condition.path}:{self.condition.line}: {self.change}: {self.condition.text[:100]}"
 
 
 def draw(sources: list[counts.Source], count: int, seed: int) -> list[Mutant]:
+    return draw_among([one for source in sources if area_of(source.path) and source.path.endswith(".c") for one in source.conditions],
+                      count, seed)
+
+
+def draw_among(conditions: list[counts.Condition], count: int, seed: int) -> list[Mutant]:
     """No chosen condition contains another."""
     chance = random.Random(seed)
-    pool = [one for source in sources if area_of(source.path) and source.path.endswith(".c") for one in source.conditions]
-    pool = [one for one in pool if not (one.is_label or one.is_error_check)]
+    pool = [one for one in conditions if not (one.is_label or one.is_error_check)]
     chosen: list[Mutant] = []
     for one in chance.sample(pool, len(pool)):
         others = [mutant.condition for mutant in chosen if mutant.condition.path == one.path]
@@ -75,7 +84,7 @@ def create(count: int, seed: int) -> None:
 
 def build() -> list[Mutant]:
     """Takes over later changes of the tests. The files with wrapped conditions stay as they were drawn."""
-    mutants = [Mutant(one["number"], one["change"], counts.Condition(**one["condition"])) for one in json.loads(SAMPLE.read_text())]
+    mutants = [Mutant.read(one) for one in json.loads(SAMPLE.read_text())]
     copy_tree({f"src/{mutant.condition.path}" for mutant in mutants})
     with open(WORK / "build.log", "wb") as log:
         subprocess.run([TREE / "tools/build", "--cassandra=quick", "release"], check=True, stdout=log, env=os.environ | {"CI": ""})
