@@ -26,6 +26,10 @@ static void inject_bug(const char *bug)
     } else if (strcmp(bug, "no-change-records") == 0) {
         sim_cassandra.replace = "TTL 2592000 AND TIMESTAMP";
         sim_cassandra.replacement = "TTL 1 AND TIMESTAMP";
+    } else if (strcmp(bug, "no-maildrop-lock") == 0) {
+        sim_cassandra.replace = "maildroplock WHERE mailboxId = ?";
+        sim_cassandra.replacement =
+            "maildroplock WHERE mailboxId = ? AND node = 00000000-0000-1000-8000-000000000000";
     } else if (strcmp(bug, "competing-batch") == 0) {
         sim_cassandra.ignores_conditions = true;
     } else if (!ph_bytes_has_word(PH_BYTES("none silent-problems stuck-problems"), ph_bytes_str(bug))) {
