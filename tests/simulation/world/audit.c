@@ -342,8 +342,8 @@ static void audit_mail(const accounts *all)
     sim_history_resolve();
     for (size_t i = 0; i < all->count; i++) {
         if (all->items[i].credential != NULL) {
-            audit_account(&all->items[i]);
             sim_judge_caches(all->items[i].name, all->items[i].credential);
+            audit_account(&all->items[i]);
         }
     }
     sim_history_resolve();

@@ -87,11 +87,10 @@ static const char *describe(const struct sim_cache *cache, const char *id)
     return text != NULL ? text : "nothing";
 }
 
-static bool update(const struct device *device, struct sim_cache *cache, const char *name,
+static bool update(const struct device *device, unsigned server, struct sim_cache *cache, const char *name,
                    const struct sim_event *credential)
 {
     struct sim_client client;
-    const unsigned server = (unsigned)(device->updates.count % sim_settings.servers);
     const bool is_done = sim_client_open(&client, device->protocol, server, name, credential) &&
                          device->protocol->synchronize(&client, cache) == SIM_DONE;
     if (!is_done) {
@@ -107,9 +106,11 @@ void sim_judge_caches(const char *name, const struct sim_event *credential)
 {
     for (size_t i = 0; i < devices.count; i++) {
         struct device *device = devices.items[i];
+        const unsigned server = (unsigned)(device->updates.count % sim_settings.servers);
         struct sim_cache actual = {NULL, json_object()};
         if (!sim_is_one(credential->people) || !must_agree(device, credential->people) ||
-            !update(device, &device->cache, name, credential) || !update(device, &actual, name, credential)) {
+            !update(device, server, &device->cache, name, credential) ||
+            !update(device, 0, &actual, name, credential)) {
             continue;
         }
         const char *id = find_difference(actual.messages, device->cache.messages);

@@ -2,6 +2,7 @@
 /* Checks that clients are served wherever the guarantees promise it, and that a maildrop has one session in a datacenter. */
 #include "simulation/world/history.h"
 
+#define UID_PATIENCE (10 * SIM_SECOND)  /* in profile lwt, of a write that competes for a UID */
 #define LOCK_LIFETIME (20 * SIM_SECOND) /* its TTL, and one request timeout */
 
 /* ---- The maildrop lock ---- */
@@ -95,6 +96,20 @@ static bool may_have_lost_object(const struct sim_event *event)
     return false;
 }
 
+/* A delivery is deferred if the folder that a script has chosen disappears before it is stored. */
+static bool may_have_lost_folder(const struct sim_event *delivery, sim_set people)
+{
+    const struct sim_event *other;
+    for (size_t i = 0; (other = sim_event_at(i)) != NULL && other->start <= delivery->end; i++) {
+        if ((other->kind == SIM_FOLDER_RENAME || other->kind == SIM_FOLDER_DELETION) &&
+            (other->people & people) != 0 && other->in_force > delivery->start &&
+            strcmp(other->folder, "INBOX") != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool has_cause(const struct sim_event *event, sim_set people)
 {
     if (sim_starts(event->reply, "OK") || sim_starts(event->reply, "452 4.2.2") ||
@@ -104,7 +119,12 @@ static bool has_cause(const struct sim_event *event, sim_set people)
     if (sim_starts(event->reply, "-ERR [IN-USE]")) {
         return may_be_locked(event);
     }
-    return event->kind != SIM_DELIVERY && event->kind != SIM_LOGIN && may_have_lost_object(event);
+    if (event->kind != SIM_LOGIN && event->kind != SIM_LISTING && sim_has_profile("lwt") &&
+        event->end - event->start >= UID_PATIENCE) {
+        return true;
+    }
+    return event->kind == SIM_DELIVERY ? may_have_lost_folder(event, people)
+                                       : event->kind != SIM_LOGIN && may_have_lost_object(event);
 }
 
 static void judge_failure(const struct sim_event *event)
