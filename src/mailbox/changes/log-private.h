@@ -44,6 +44,7 @@ struct ph_change_log {
     uint64_t refresh_us;  /* monotonic: when the job calls ph_change_log_refresh */
     pthread_mutex_t lock; /* of the members below */
     struct ph_cache owners;
+    uint64_t owners_generation;
     uint32_t lanes[PH_CHANGE_LANES_MAX];
     size_t lane_count;
     struct ph_change_followups immediate;

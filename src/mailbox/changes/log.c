@@ -31,6 +31,7 @@ struct owner {
     struct ph_cache_entry entry;
     struct ph_uuid mailbox;
     struct ph_uuid account;
+    uint64_t generation; /* an entry of an earlier one counts only for a mailbox without a row */
     bool is_hidden;
 };
 
@@ -47,10 +48,11 @@ struct ph_uuid ph_change_log_account(struct ph_bytes owner)
 static struct owner cache_owner(struct ph_change_log *log, const struct ph_uuid *mailbox,
                                 struct ph_bytes name)
 {
-    const struct owner owner = {
+    struct owner owner = {
         .mailbox = *mailbox, .account = ph_change_log_account(name), .is_hidden = ph_hidden_is(name)};
     const uint64_t now_us = ph_mono_us(log->mailboxes->clock);
     pthread_mutex_lock(&log->lock);
+    owner.generation = log->owners_generation;
     (void)ph_cache_put(&log->owners, ph_hash_uuid(mailbox), is_owner_of, mailbox, now_us, &owner, NULL);
     pthread_mutex_unlock(&log->lock);
     return owner;
@@ -69,18 +71,20 @@ void ph_change_log_forget_owners(struct ph_mailboxes *mailboxes)
     struct ph_change_log *log = mailboxes->change_log;
     if (log != NULL) {
         pthread_mutex_lock(&log->lock);
-        ph_cache_clear(&log->owners, NULL);
+        log->owners_generation++;
         pthread_mutex_unlock(&log->lock);
     }
 }
 
+/* Leaves *OWNER unchanged if MAILBOX has no row, as when the caller's plan is about to create it. */
 static int read_owner(struct ph_change_log *log, const struct ph_uuid *mailbox, struct ph_arena *arena,
-                      struct owner *out_owner, struct ph_error *err)
+                      struct owner *owner, struct ph_error *err)
 {
     struct ph_mailbox_row row = {.id = *mailbox};
     const int result = ph_store_mailbox_get_by_id(log->mailboxes->db, arena, &row, err);
-    /* Only an INBOX is visible without a row, and its id is the key of its account. */
-    *out_owner = result == PH_OK ? cache_owner(log, mailbox, row.user) : (struct owner){.account = *mailbox};
+    if (result == PH_OK) {
+        *owner = cache_owner(log, mailbox, row.user);
+    }
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
@@ -92,9 +96,11 @@ int ph_change_log_find_account(struct ph_change_log *log, const struct ph_uuid *
     pthread_mutex_lock(&log->lock);
     const struct owner *cached =
         ph_cache_get(&log->owners, ph_hash_uuid(mailbox), is_owner_of, mailbox, now_us);
-    struct owner owner = cached == NULL ? (struct owner){0} : *cached;
+    /* The id of an INBOX is the key of its log, unless the name has had another holder. */
+    struct owner owner = cached == NULL ? (struct owner){.account = *mailbox} : *cached;
+    const bool is_current = cached != NULL && owner.generation == log->owners_generation;
     pthread_mutex_unlock(&log->lock);
-    if (cached == NULL) {
+    if (!is_current) {
         struct ph_arena arena;
         ph_arena_init(&arena, 0);
         result = read_owner(log, mailbox, &arena, &owner, err);

@@ -72,7 +72,7 @@ void ph_change_log_remove(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
 /* Caches the owner of MAILBOX for ph_change_log_add. Does not block. */
 void ph_change_log_note_owner(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                               struct ph_bytes owner);
-/* Empties that cache, after a user was renamed. Does not block. */
+/* Invalidates that cache, after a user was renamed. Does not block. */
 void ph_change_log_forget_owners(struct ph_mailboxes *mailboxes);
 
 /* Sets mailboxes->change_log and starts its thread. */
