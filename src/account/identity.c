@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "account/name_guard.h"
 #include "base/local.h"
 
 /* Another server may serve a removed user for a moment, and its clock may be ahead. Later records under a vacant name are from a
@@ -192,6 +193,7 @@ static int store(struct ph_account_states *states, const struct tenures *tenures
         ph_buf_bytes(&text, tenures->list[i].key);
         ph_buf_byte(&text, '\n');
     }
+    ph_name_guard_release(tenures->name);
     return ph_account_state_set(states, PH_ACCOUNT_HOLDERS, tenures->name, ph_buf_view(&text), err);
 }
 

@@ -30,6 +30,7 @@ sources = files(
   'mapping/mappings.c',
   'mapping/references.c',
   'name_cache.c',
+  'name_guard.c',
   'record_kinds.c',
   'records.c',
   'set_up.c',

@@ -64,6 +64,9 @@ enum ph_account_event {
     PH_ACCOUNT_REVOKE = 1 << 5,
     PH_ACCOUNT_LEAVE = 1 << 6,
     PH_ACCOUNT_LOCKDOWN = 1 << 7,
+    PH_ACCOUNT_REUSE =
+        1
+        << 8, /* with PURGE, before a name gets its next holder: what late writes would give to that account */
 };
 
 /* What every server does when it learns of a change of a state. */

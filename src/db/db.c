@@ -18,6 +18,7 @@
 #include "db/restored.h"
 #include "db/sending.h"
 #include "db/separator.h"
+#include "db/write_guard.h"
 #include "net/pool.h"
 
 void ph_db_count(struct ph_db *db, ph_stmt_id stmt, const struct ph_span *span, uint64_t spent_us,
@@ -301,6 +302,13 @@ const _Atomic uint64_t *ph_db_set_lease(const _Atomic uint64_t *deadline_us)
     return previous;
 }
 
+static _Thread_local struct ph_write_guard *thread_guard;
+
+void ph_db_set_write_guard(struct ph_write_guard *guard)
+{
+    thread_guard = guard;
+}
+
 void ph_db_submit(struct ph_db *db, struct ph_plan *plan,
                   void (*done)(struct ph_plan *plan, int result, void *ctx), void *ctx)
 {
@@ -308,6 +316,8 @@ void ph_db_submit(struct ph_db *db, struct ph_plan *plan,
         const uint64_t deadline_us = *thread_lease;
         const uint64_t now_us = ph_mono_us(db->clock);
         ph_plan_expire(plan, deadline_us > now_us ? ph_real_us(db->clock) + (deadline_us - now_us) : 1);
+    } else if (thread_guard != NULL && !thread_guard->allows(thread_guard)) {
+        ph_plan_expire(plan, 1);
     }
     plan->done = done;
     plan->done_ctx = ctx;

@@ -94,7 +94,6 @@ static int move_partition(struct ph_kind_run *run)
 
 /* ---- Visiting the members ---- */
 
-/* No rule ends with PH_ACCOUNT_PURGE, which also precedes `user add` and would remove a route prepared for the new user. */
 bool ph_account_next_member(size_t *at, struct ph_account_member *out_member)
 {
     while (*at < ph_record_kind_count * PH_RULE_PARTS) {
@@ -104,9 +103,9 @@ bool ph_account_next_member(size_t *at, struct ph_account_member *out_member)
         if (kind->is_rule) {
             const struct ph_rule_field *field =
                 &ph_rule_type_of((enum ph_account_state)kind->id)->fields[part];
-            *out_member = (struct ph_account_member){kind, part, field->member,
-                                                     PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | field->events,
-                                                     field->restore};
+            *out_member = (struct ph_account_member){
+                kind, part, field->member,
+                PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_REUSE | field->events, field->restore};
         } else {
             *out_member = (struct ph_account_member){kind, 0, part == 0 ? kind->name : NULL, kind->events,
                                                      kind->restore};
@@ -173,6 +172,7 @@ static struct ph_kind_run run_of(const struct ph_account_job *job, enum ph_accou
                                 .event = event,
                                 .access = {.is_administrator = true, .by = job->by},
                                 .user = job->user,
+                                .is_everywhere = job->is_everywhere,
                                 .arena = job->arena,
                                 .err = job->err};
 }
@@ -181,6 +181,16 @@ static int apply_plan(struct ph_kind_run *run, int result)
 {
     return result == PH_OK && run->plan.count > 0 ? ph_db_apply(run->admin->db, &run->plan, run->err)
                                                   : result;
+}
+
+/* Runs STEP for the current member. Mailboxes ask the other datacenters themselves, where they must. */
+static int run_step(struct ph_kind_run *run, ph_kind_step *step)
+{
+    const bool was_everywhere = ph_db_set_everywhere(
+        ph_db_reads_everywhere() || (run->is_everywhere && run->member.kind->id != PH_RECORD_MAILBOXES));
+    const int result = apply_plan(run, step(run));
+    (void)ph_db_set_everywhere(was_everywhere);
+    return result;
 }
 
 static int list_members(struct ph_kind_run *run, json_t *out)
@@ -192,7 +202,7 @@ static int list_members(struct ph_kind_run *run, json_t *out)
             continue;
         }
         run->value = json_array();
-        result = steps.list(run);
+        result = run_step(run, steps.list);
         if (run->event == PH_ACCOUNT_SHOW || json_array_size(run->value) > 0) {
             json_object_set(out, run->member.name, run->value);
         }
@@ -242,9 +252,16 @@ int ph_account_clear(const struct ph_account_job *job, enum ph_account_event eve
     }
     PH_TRY(list_members(&run, out));
     for (size_t at = 0; !job->is_dry_run && select_next(&run, &at, &steps);) {
-        PH_TRY(apply_plan(&run, steps.remove(&run)));
+        PH_TRY(run_step(&run, steps.remove));
     }
     return PH_OK;
+}
+
+static int move_member(struct ph_kind_run *run)
+{
+    const struct ph_kind_steps steps = steps_of(run->member.kind);
+    return steps.move_mail != NULL ? steps.move_mail(run->admin->mailboxes, run->user, run->to, run->err)
+                                   : steps.move(run);
 }
 
 int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass, struct ph_bytes to)
@@ -255,8 +272,7 @@ int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass
     int result = PH_OK;
     run.to = to;
     for (size_t at = 0; result == PH_OK && select_next(&run, &at, &steps);) {
-        result = steps.move_mail != NULL ? steps.move_mail(mailboxes, run.user, to, run.err)
-                                         : apply_plan(&run, steps.move(&run));
+        result = run_step(&run, move_member);
     }
     ph_mailboxes_forget_user(mailboxes, run.user);
     ph_mailboxes_forget_user(mailboxes, to);
@@ -277,7 +293,9 @@ static int remove_account(const struct ph_account_job *job, json_t *out, bool is
 {
     struct ph_accounts *accounts = job->admin->accounts;
     struct ph_account_states *states = ph_accounts_states(accounts);
-    int result = ph_account_clear(job, PH_ACCOUNT_REMOVE, out);
+    struct ph_account_job everywhere = *job;
+    everywhere.is_everywhere = !job->is_dry_run;
+    int result = ph_account_clear(&everywhere, PH_ACCOUNT_REMOVE, out);
     if (result != PH_OK || job->is_dry_run) {
         return result;
     }
@@ -351,7 +369,18 @@ static bool lacks_salt(const struct ph_account_job *job, uint64_t removed_us)
            (ph_uuid_parse(salt, &id) != PH_OK || ph_uuid_unix_us(&id) < removed_us);
 }
 
-/* Late mail under a name that a rename gave up belongs to the renamed user, and James stores mail for users who have no row. */
+/* A server that had not learned of the removal or the rename has stored by name. One that had learned only that the name was vacant has
+ * stored under the next holder's key. A rename has read every datacenter, so its old name can also be given out while one is down. */
+static int clear_for_reuse(const struct ph_account_job *job, bool is_renamed)
+{
+    struct ph_account_job reuse = *job;
+    const int result = ph_account_states_confirm(ph_accounts_states(job->admin->accounts), job->err);
+    PH_TRY(result == PH_EUNAVAILABLE && is_renamed ? PH_OK : result);
+    reuse.is_everywhere = result == PH_OK;
+    return ph_account_clear(&reuse, PH_ACCOUNT_PURGE | PH_ACCOUNT_REUSE, NULL);
+}
+
+/* James stores mail for users who have no row. */
 int ph_account_prepare_name(const struct ph_account_job *job)
 {
     struct ph_accounts *accounts = job->admin->accounts;
@@ -361,7 +390,6 @@ int ph_account_prepare_name(const struct ph_account_job *job)
     PH_TRY(ph_account_learn_changes(job->admin, job->err));
     if (job->is_dry_run || !ph_account_state_get(states, PH_ACCOUNT_HOLDERS, job->user, NULL, NULL) ||
         ph_accounts_is_shared_with_james(accounts) ||
-        ph_account_state_get(states, PH_ACCOUNT_RENAMED, job->user, NULL, NULL) ||
         ph_account_check_settled(accounts, job->user, NULL) != PH_OK) {
         return PH_OK;
     }
@@ -375,8 +403,9 @@ int ph_account_prepare_name(const struct ph_account_job *job)
     ph_identity_former(states, job->user, job->arena, &former);
     ph_account_await_servers(job->admin, former.until_us);
     const int found = result == PH_OK ? ph_store_user_check(job->admin->db, job->user, job->err) : result;
-    result = found == PH_ENOTFOUND ? ph_account_clear(job, PH_ACCOUNT_PURGE, NULL) : found;
-    if (result == PH_OK && found == PH_ENOTFOUND && lacks_salt(job, former.until_us)) {
+    const bool is_renamed = ph_account_state_get(states, PH_ACCOUNT_RENAMED, job->user, NULL, NULL);
+    result = found == PH_ENOTFOUND ? clear_for_reuse(job, is_renamed) : found;
+    if (result == PH_OK && found == PH_ENOTFOUND && !is_renamed && lacks_salt(job, former.until_us)) {
         result = ph_account_salt_name(job);
         ph_account_await_servers(job->admin, ph_real_us(job->admin->clock));
     }

@@ -30,6 +30,7 @@ struct ph_account_job {
     struct ph_arena *arena;
     struct ph_error *err;
     bool is_dry_run;
+    bool is_everywhere; /* a removal or a move also finds what only another datacenter has yet */
 };
 
 /* Adds one member for each kind to OUT. This is also the form in which settings leave a backup. */
@@ -51,7 +52,8 @@ int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass
 int ph_account_salt_name(const struct ph_account_job *job) PH_MUST_USE;
 /* Removes the whole account, with OUT as in ph_account_clear. The caller has claimed the name (admin/account/name_claim.h). */
 int ph_account_remove(const struct ph_account_job *job, json_t *out) PH_MUST_USE;
-/* Part of admin/account/user_adding.h. If a user of that name was removed, it waits until all servers know, and deletes what they still stored. */
+/* Part of admin/account/user_adding.h. If a user gave up that name, it waits until all servers know, and deletes what they still stored
+ * for that user. Aliases, groups and rules that have only the address stay, because they may be meant for the next holder. */
 int ph_account_prepare_name(const struct ph_account_job *job) PH_MUST_USE;
 /* Learns the changes of the account states that other servers made since the last poll. */
 int ph_account_learn_changes(const struct ph_admin *admin, struct ph_error *err) PH_MUST_USE;

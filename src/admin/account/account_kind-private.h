@@ -14,6 +14,7 @@ struct ph_kind_run {
     struct ph_access access; /* an administrator's */
     struct ph_bytes user;
     struct ph_bytes to; /* of a rename */
+    bool is_everywhere;
     struct ph_arena *arena;
     struct ph_error *err;
     struct ph_plan plan; /* empty at the start of a step, and applied after it */

@@ -18,6 +18,7 @@
 #include "auth/credential/user_tokens.h"
 #include "auth/credential/valid_after.h"
 #include "base/local.h"
+#include "delivery/policy/rules.h"
 
 /* ---- Display name ---- */
 
@@ -62,6 +63,16 @@ static int list_subject(struct ph_kind_run *run)
                                 ? json_null()
                                 : json_pack("{s:o, s:o}", "subject", ph_op_string(bound.subject), "issuer",
                                             ph_op_string(bound.issuer)));
+}
+
+/* The binding of a former holder stays under their own key. */
+static int remove_subject(struct ph_kind_run *run)
+{
+    struct ph_subject bound = {0};
+    PH_TRY(ph_subject_get(run->admin->accounts, run->user, run->arena, &bound, run->err));
+    return bound.subject.len == 0
+               ? PH_OK
+               : ph_subject_set(run->admin->accounts, run->user, &(struct ph_subject){0}, run->err);
 }
 
 static int restore_subject(struct ph_kind_run *run, const json_t *value)
@@ -116,6 +127,10 @@ static int remove_authors(struct ph_kind_run *run)
     struct ph_account_states *states = ph_accounts_states(run->admin->accounts);
     const struct ph_bytes key = ph_identity_latest(states, run->user, run->arena);
     const char *owner = ph_arena_printf(run->arena, "u:%s", ph_arena_strdup(run->arena, key));
+    if ((run->event & PH_ACCOUNT_REUSE) != 0) {
+        const struct ph_bytes next = ph_term_account(run->admin->accounts, run->user, run->arena);
+        PH_TRY(ph_authors_forget(run->admin->accounts, next, run->err));
+    }
     return ph_identity_was_removed(states, key, run->arena)
                ? ph_authors_forget(run->admin->accounts, ph_bytes_str(owner), run->err)
                : PH_OK;
@@ -152,7 +167,10 @@ static int list_second_factor(struct ph_kind_run *run)
 
 static int remove_second_factor(struct ph_kind_run *run)
 {
-    return ph_second_factor_purge(run->admin->accounts, run->user, run->err);
+    PH_TRY(ph_second_factor_purge(run->admin->accounts, run->user, run->err));
+    return (run->event & PH_ACCOUNT_REUSE) == 0
+               ? PH_OK
+               : ph_second_factor_set(run->admin->accounts, run->user, PH_SECOND_FACTOR_NONE, run->err);
 }
 
 /* The secret is a credential, and is not restored. The factor stays on without it, so the password alone opens nothing. */
@@ -323,7 +341,7 @@ static int remove_references(struct ph_kind_run *run)
 const struct ph_kind_steps ph_login_steps[] = {
     {PH_RECORD_DISPLAY_NAME, list_display_name, .restore = restore_display_name},
     {PH_ACCOUNT_LIMITS, list_limits, .restore = restore_limits},
-    {PH_RECORD_OIDC_SUBJECT, list_subject, .restore = restore_subject},
+    {PH_RECORD_OIDC_SUBJECT, list_subject, remove_subject, .restore = restore_subject},
     {PH_ACCOUNT_VALID_AFTER, list_valid_after, .restore = restore_valid_after},
     {PH_RULE_ADMINISTRATOR, list_role, remove_role},
     {PH_ACCOUNT_SECOND_FACTOR, list_second_factor, remove_second_factor, .restore = restore_second_factor},

@@ -21,9 +21,15 @@
 
 /* ---- Mailboxes; `restore --user` copies their messages with admin/account/account_restore.h ---- */
 
+/* Late mail under a name that a rename gave up belongs to the renamed user. */
 static int remove_mailboxes(struct ph_kind_run *run)
 {
     static const char *const suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
+    if ((run->event & PH_ACCOUNT_REUSE) != 0 &&
+        ph_account_state_get(ph_accounts_states(run->admin->accounts), PH_ACCOUNT_RENAMED, run->user, NULL,
+                             NULL)) {
+        return PH_OK;
+    }
     for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
         PH_TRY(ph_mailbox_delete_all(run->admin->mailboxes, &run->access,
                                      ph_hidden_user(run->user, suffixes[i], run->arena), run->err));

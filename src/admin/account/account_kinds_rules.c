@@ -21,7 +21,8 @@ static struct selection selection_of(const struct ph_kind_run *run)
                               ph_term_account(run->admin->accounts, run->user, run->arena)};
 }
 
-/* A route has the user's address as its subject, and so has a grant that is older than the user. */
+/* A route has the user's address as its subject, and so has a grant that is older than the user.
+ * Those may have been prepared for the next holder. */
 static struct ph_rule *find_rules(const struct ph_kind_run *run, const struct selection *s)
 {
     const struct ph_bytes address = ph_user_address(run->admin->accounts, run->user, run->arena);
@@ -30,7 +31,7 @@ static struct ph_rule *find_rules(const struct ph_kind_run *run, const struct se
     while (*end != NULL) {
         end = &(*end)->next;
     }
-    if (ph_term_domain(address).len > 0) {
+    if (ph_term_domain(address).len > 0 && (run->event & PH_ACCOUNT_REUSE) == 0) {
         *end = ph_rules_with(&s->job, s->type->kind, s->part, address);
     }
     return first;
@@ -56,7 +57,15 @@ static int list_rules(struct ph_kind_run *run)
 
 static int remove_rules(struct ph_kind_run *run)
 {
-    const struct selection s = selection_of(run);
+    struct ph_account_states *states = ph_accounts_states(run->admin->accounts);
+    const struct ph_bytes former = ph_identity_latest(states, run->user, run->arena);
+    struct selection s = selection_of(run);
+    PH_TRY(ph_rules_drop(&s.job, s.type->kind, s.part, find_rules(run, &s)));
+    if ((run->event & PH_ACCOUNT_REUSE) == 0 || !ph_identity_was_removed(states, former, run->arena)) {
+        return PH_OK;
+    }
+    /* A late rule for the removed account would be listed under the name. */
+    s.account = ph_bytes_str(ph_arena_printf(run->arena, "u:%s", ph_arena_strdup(run->arena, former)));
     return ph_rules_drop(&s.job, s.type->kind, s.part, find_rules(run, &s));
 }
 

@@ -46,7 +46,8 @@ static int await_nodes(struct renaming *r)
 
 static struct ph_account_job job_of(struct renaming *r, struct ph_bytes user)
 {
-    return (struct ph_account_job){.admin = r->admin, .user = user, .arena = &r->arena, .err = r->err};
+    return (struct ph_account_job){
+        .admin = r->admin, .user = user, .arena = &r->arena, .err = r->err, .is_everywhere = true};
 }
 
 static int check_names(struct renaming *r)
@@ -73,6 +74,12 @@ static int begin(struct renaming *r)
     }
     PH_TRY(ph_account_state_set(r->states, PH_ACCOUNT_MOVING_TO, r->from, r->to, r->err));
     return ph_account_state_set(r->states, PH_ACCOUNT_MOVING_FROM, r->to, r->from, r->err);
+}
+
+/* Another datacenter may have changed a setting until its servers learned of the rename. */
+static int learn_settings(struct renaming *r)
+{
+    return ph_account_states_confirm(r->states, r->err);
 }
 
 static int add_user(struct renaming *r)
@@ -132,8 +139,8 @@ static bool is_done(struct renaming *r)
 static int run(struct renaming *r)
 {
     static int (*const steps[])(struct renaming * r) = {
-        begin,         await_nodes, add_user,  pass_identity,   move_first,
-        salt_old_name, await_nodes, move_last, remove_old_user, end,
+        begin,         await_nodes, learn_settings, add_user,        pass_identity, move_first,
+        salt_old_name, await_nodes, move_last,      remove_old_user, end,
     };
     const struct ph_account_job jobs[] = {job_of(r, r->from), job_of(r, r->to)};
     int result = ph_interrupted_settle_name(&jobs[0]);

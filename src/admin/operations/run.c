@@ -3,9 +3,8 @@
 
 #include "account/address.h"
 #include "account/guards.h"
-#include "account/unclaimed.h"
+#include "account/name_guard.h"
 #include "account/user_name.h"
-#include "admin/account/interrupted.h"
 #include "admin/audit/audit.h"
 #include "admin/core/declaration.h"
 #include "admin/core/redaction.h"
@@ -34,23 +33,23 @@ static int check_empty_arguments(const struct ph_op_declaration *declaration, st
     return PH_OK;
 }
 
-/* A server that was frozen has not seen the renames of that time. */
-static int refresh_states(const struct ph_admin *admin, struct ph_error *err)
+static bool claims_names(const struct ph_op_declaration *declaration)
 {
-    struct ph_account_states *states = ph_accounts_states(admin->accounts);
-    return ph_db_traits(admin->db)->is_local || ph_account_states_are_fresh(states)
-               ? PH_OK
-               : ph_account_states_poll(states, err);
+    const char *name = declaration->name;
+    return strcmp(name, "user add") == 0 || strcmp(name, "user remove") == 0 ||
+           strcmp(name, "user rename") == 0;
 }
 
-/* A setting that is changed during a rename or a removal would stay with the name. Those commands check for themselves. */
-static int check_settled(const struct ph_op_declaration *declaration, struct ph_operation *op)
+/* A setting that is changed during a rename or a removal would stay with the name. A command that controls access decides for itself
+ * what to do with a name that is not settled. */
+static int guard_names(const struct ph_op_declaration *declaration, struct ph_operation *op,
+                       struct ph_name_guard *guard)
 {
-    const struct ph_admin *admin = op->admin;
-    if ((declaration->flags & (PH_OP_EXEMPT | PH_OP_READS | PH_OP_CONTROLS)) != 0 ||
-        admin->accounts == NULL || strcmp(declaration->name, "user add") == 0) {
+    if ((declaration->flags & (PH_OP_EXEMPT | PH_OP_READS)) != 0 || op->admin->accounts == NULL ||
+        claims_names(declaration)) {
         return PH_OK;
     }
+    const bool controls = (declaration->flags & PH_OP_CONTROLS) != 0;
     for (size_t i = 0; i < declaration->argument_count; i++) {
         const struct ph_op_argument *row = &declaration->arguments[i];
         const bool is_name = row->key != NULL && (row->traits & PH_OP_PLAIN) == 0;
@@ -58,10 +57,8 @@ static int check_settled(const struct ph_op_declaration *declaration, struct ph_
             is_name ? json_string_value(json_object_get(op->request->arguments, row->key)) : NULL;
         struct ph_bytes name;
         if (text != NULL && ph_address_canonical(ph_bytes_str(text), &op->arena, &name, NULL) == PH_OK) {
-            PH_TRY(refresh_states(admin, op->err));
-            if (ph_interrupted_may_exist(admin)) {
-                PH_TRY(ph_account_check_settled(admin->accounts, name, op->err));
-            }
+            const int result = ph_name_guard_add(guard, name, controls ? NULL : op->err);
+            PH_TRY(controls ? PH_OK : result);
         }
     }
     return PH_OK;
@@ -99,10 +96,13 @@ static int run(struct ph_admin *admin, const struct ph_op_declaration *declarati
     int result = ph_admin_check(admin, request, err);
     result = result == PH_OK ? ph_op_check_standby(&op) : result;
     result = result == PH_OK ? check_empty_arguments(declaration, &op) : result;
-    result = result == PH_OK ? check_settled(declaration, &op) : result;
+    struct ph_name_guard guard;
+    ph_name_guard_begin(&guard, admin->accounts, &op.arena);
+    result = result == PH_OK ? guard_names(declaration, &op, &guard) : result;
     const uint64_t mark =
         admin->accounts == NULL ? 0 : ph_account_states_mark(ph_accounts_states(admin->accounts));
     result = result == PH_OK ? ph_op_function(declaration)(&op) : result;
+    result = ph_name_guard_end(&guard, result, err);
     if (result == PH_OK && admin->accounts != NULL) {
         ph_op_warn(&op, ph_guards_warning(admin->accounts, mark));
     }

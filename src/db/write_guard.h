@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A condition on all writes of a thread, for an engine without transactions. */
+#ifndef PH_DB_WRITE_GUARD_H
+#define PH_DB_WRITE_GUARD_H
+
+#include <stdbool.h>
+
+struct ph_write_guard {
+    /* Runs before each plan is submitted, and may read the store. If it returns false, the plan fails with PH_EUNAVAILABLE. */
+    bool (*allows)(struct ph_write_guard *guard);
+};
+
+/* Sets the calling thread's guard, or none with NULL. It does not apply while the thread has a lease (ph_db_set_lease). */
+void ph_db_set_write_guard(struct ph_write_guard *guard);
+
+#endif

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A write that races the removal or the rename of its user on another server does not reach the name's next holder."""
+
+import subprocess
+
+import pytest
+from simulating.runs import Plan
+
+NEW_NAMES = {"ann": "dan", "bob": "eve", "cat": "fay"}
+ENDINGS = {"remove": "remove-user {user}", "rename": "rename-user-without-alias {user} {new}"}
+# Server a frees the name, and server b writes. Each race has its steps, and its offsets in seconds.
+RACES = {
+    "before": ("+1 a lag 1\n+0 {writes}+{offset} a {ending}\n", (0, 0.9)),
+    "during": ("+1 a {ending}\n+{offset} {writes}", (0.01, 0.1, 0.3, 5.2)),
+    "lagging": ("+1 a {ending}\n+{offset} a lag 1\n+0.22 {writes}", (0, 0.2, 5)),
+    "frozen": ("+1 {writes}+{offset} b pause 10\n+0 a {ending}\n", (0.003, 0.005, 0.008)),
+}
+COMMON = ("forward", "redirecting-script", "block", "create-app-password", "set policy", "set quota", "set role", "set vacation")
+# Each of these has a round of its own, because it can make other actions fail.
+EXCLUSIVE = ("remove-user", "rename-user", "passwd", "suspend", "lockdown", "leave", "hold")
+
+
+def writes(simulator):
+    """Lists the actions on a user: `set` with each setting, and any other with the last choice of each further word."""
+    found = []
+    for line in subprocess.check_output([simulator.program, "actions"], text=True).splitlines():
+        (action,), *pools = (part.strip(" }").split() for part in line.split("{"))
+        if pools and pools[0] == [*NEW_NAMES, "dan"]:
+            choices = pools[1] if action == "set" else [" ".join(pool[-1] for pool in pools[1:])]
+            found += [f"{action} {choice}".strip() for choice in choices]
+    return [*found, "point-alias sales"]
+
+
+def step(write, user):
+    action, _, words = write.partition(" ")
+    return f"b {write} {user}\n" if action == "point-alias" else f"b {action} {user} {words}\n"
+
+
+def plan_of(profile, race, ending, rounds):
+    """Each round is an offset and its writes. It frees one name, and gives it to a new person."""
+    text = f"site profile={profile} servers=2 nodes=1 delay_ms=1 schedule=2\n"
+    for (user, new), (offset, batch) in zip(NEW_NAMES.items(), rounds, strict=False):
+        text += f"+6 a deliver {user}\n"
+        text += RACES[race][0].format(offset=offset, ending=ENDINGS[ending].format(user=user, new=new),
+                                      writes="+0 ".join(step(write, user) for write in batch))
+        text += f"+25 a add-user {user}\n+8 b deliver {user}\n+0 b deliver-spam {user}\n+1 b read-with-old-secret {user} pop3 1\n"
+    return Plan.parse(text)
+
+
+def check(simulator, profile, race, ending, rounds):
+    for first in range(0, len(rounds), len(NEW_NAMES)):
+        plan = plan_of(profile, race, ending, rounds[first:])
+        assert simulator.run(plan).violations == [], str(plan)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("ending", ENDINGS)
+def test_common_writes_stay_with_their_account(simulator, ending):
+    check(simulator, "deferred", "frozen", ending, [(offset, COMMON) for offset in RACES["frozen"][1]])
+
+
+@pytest.mark.extended
+def test_a_frozen_command_does_not_change_the_next_holder(simulator):
+    """The model would accept that, because the command overlaps the addition."""
+    plan = Plan.parse("site profile=deferred servers=2 nodes=1 delay_ms=1 schedule=2\n+6 b forward ann\n+0.002 b pause 20\n"
+                      "+0 a remove-user ann\n+3 a add-user ann\n+30 b deliver ann\n")
+    run = simulator.run(plan, "steps")
+    assert any("removed during the command" in line for line in run.trace)
+    assert [line for line in run.trace if "for <thief@" in line] == []
+    assert run.violations == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.parametrize(("race", "offset"), [(race, offset) for race, (_, offsets) in RACES.items() for offset in offsets])
+def test_every_write_stays_with_its_account(simulator, ending, race, offset):
+    found = writes(simulator)
+    assert set(COMMON) <= set(found)
+    exclusive = [write for write in found if write.startswith(EXCLUSIVE)]
+    others = [write for write in found if write not in exclusive and write not in COMMON]
+    batches = [COMMON, *(others[first::4] for first in range(4)), *([write] for write in exclusive)]
+    check(simulator, "deferred", race, ending, [(offset, batch) for batch in batches])
+    check(simulator, "lwt", race, ending, [(offset, batch) for batch in batches[:3]])
