@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/user.h"
 
+#include "base/clock.h"
 #include "db/statement_ids.h"
 #include "store/account/account_index.h"
 
@@ -147,6 +148,11 @@ static int update_password(struct ph_db *db, const struct ph_user_row *row, cons
     ph_plan_add_values(&plan, PH_STAGE_TRUTH, PH_STMT_USER_UPDATE_PASSWORD,
                        replaced == NULL ? PH_ENOTFOUND : PH_ECONFLICT, values,
                        replaced == NULL ? count - 1 : count);
+    /* Without a condition, the write follows a read. A process that froze in between would bring a removed user back. */
+    if (!ph_db_traits(db)->is_local && !ph_db_traits(db)->has_conditions) {
+        enum { VALID_US = 2 * 1000 * 1000 };
+        ph_plan_expire(&plan, ph_real_us(&ph_clock_system) + VALID_US);
+    }
     return ph_db_apply(db, &plan, err);
 }
 
