@@ -41,6 +41,11 @@ struct cql_mutation {
     void *ctx;
 };
 
+/* Records that a replica lacks writes until the next repair. */
+void cql_mark_incomplete(void);
+/* Reports whether a hint waits for one of NODES. */
+bool cql_has_hints_for(unsigned nodes);
+
 /* Sends MUTATION to every node. If IS_LATE, one replica may get it at once, and the others get it after the write timeout. */
 void cql_replicate(struct cql_mutation *mutation, unsigned coordinator, bool is_late);
 

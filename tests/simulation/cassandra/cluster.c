@@ -9,6 +9,7 @@
 #define HINT_WINDOW (3 * SIM_HOUR) /* Cassandra's default */
 #define DETECTION_MAX (12 * SIM_SECOND)
 #define HINT_DELAY_MAX (10 * SIM_SECOND)
+#define SLOW_WRITE_MAX (3 * SIM_SECOND)
 enum { STREAM = 2000 };
 
 struct sim_cassandra sim_cassandra = {.datacenters = 1, .nodes_per_datacenter = 1};
@@ -17,6 +18,7 @@ struct sim_cassandra sim_cassandra = {.datacenters = 1, .nodes_per_datacenter = 
 struct part {
     bool is_down;
     int64_t since, unnoticed_until;
+    bool drops_hints;
 };
 
 /* A mutation on its way to one replica. */
@@ -31,7 +33,7 @@ static struct {
     bool has_random;
     struct part nodes[CQL_NODES_MAX], link;
     PH_ARRAY(struct delivery) hints;
-    int64_t disturbed_until, incomplete_until;
+    int64_t disturbed_until;
     int under_way;
 } cluster;
 
@@ -169,12 +171,22 @@ static void store_hint(struct delivery delivery)
 {
     const struct part *failed =
         cluster.nodes[delivery.to].is_down ? &cluster.nodes[delivery.to] : &cluster.link;
-    if (!failed->is_down || sim_now() - failed->since < HINT_WINDOW) {
+    if (!failed->is_down || (!failed->drops_hints && sim_now() - failed->since < HINT_WINDOW)) {
         delivery.is_hint = true;
         ph_array_push(&cluster.hints, delivery);
     } else {
-        cluster.incomplete_until = SIM_NEVER;
+        cql_mark_incomplete();
     }
+}
+
+bool cql_has_hints_for(unsigned nodes)
+{
+    for (size_t i = 0; i < cluster.hints.count; i++) {
+        if ((nodes >> cluster.hints.items[i].to & 1) != 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A write that arrives after the timeout can only be a hint. A hint lasts for the shortest gc_grace_seconds of its tables. */
@@ -222,6 +234,9 @@ static void send_to_replica(struct delivery delivery, int64_t delay)
     if (cql_datacenter_of(delivery.from) != cql_datacenter_of(delivery.to) &&
         sim_cassandra.replication_lag > 0) {
         delay += sim_between(cql_random(), 0, sim_cassandra.replication_lag);
+    }
+    if ((sim_cassandra.slow_nodes >> delivery.to & 1) != 0) {
+        delay += sim_between(cql_random(), 0, SLOW_WRITE_MAX);
     }
     if (delay > 0) {
         cql_disturb_until(sim_now() + delay + sim_network.delay);
@@ -288,18 +303,23 @@ void sim_cassandra_set_cut(bool is_cut)
     set_part(&cluster.link, is_cut);
 }
 
+void sim_cassandra_drop_node_hints(unsigned node)
+{
+    cluster.nodes[node].drops_hints = true;
+}
+
+void sim_cassandra_drop_link_hints(void)
+{
+    cluster.link.drops_hints = true;
+}
+
 int64_t sim_cassandra_disturbed_until(void)
 {
     const bool is_whole = cql_reachable_from(0, false) == (1U << cql_node_count()) - 1;
     return is_whole && cluster.hints.count == 0 && sim_cassandra.replication_lag == 0 &&
-                   sim_cassandra.timeout_percent == 0
+                   sim_cassandra.timeout_percent == 0 && sim_cassandra.slow_nodes == 0
                ? cluster.disturbed_until
                : SIM_NEVER;
-}
-
-int64_t sim_cassandra_incomplete_until(void)
-{
-    return cluster.incomplete_until;
 }
 
 bool sim_cassandra_is_idle(void)

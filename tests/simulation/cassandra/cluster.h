@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The simulated Cassandra cluster, and its faults. Every node has a replica of every row. Until it is configured, the cluster is
+ * The simulated Cassandra cluster, and its faults. Every node gets every write. Until it is configured, the cluster is
  * one node in dc1. Programs reach it through db/cassandra-driver/driver.h.
  */
 #ifndef SIM_CASSANDRA_CLUSTER_H
@@ -13,7 +13,14 @@ struct sim_cassandra {
     unsigned nodes_per_datacenter; /* node N is in datacenter N / nodes_per_datacenter */
     int64_t clock_offsets[SIM_DATACENTERS];
 
+    /* Lower limits, with which little data reaches the paths for much data. 0: Cassandra's default. */
+    unsigned page_rows;
+    unsigned tombstones_max; /* for ranges in the tables that list messages */
+    /* Is called for each "second-page" and "tombstone-failure". May be NULL. */
+    void (*reach)(const char *path);
+
     /* Faults: */
+    unsigned slow_nodes;      /* a bit for each node that applies writes up to 3 seconds late */
     int64_t replication_lag;  /* a write reaches another datacenter up to this much later */
     unsigned timeout_percent; /* such a write is applied at once, later or never */
     /* Bugs that test the checkers: */
@@ -35,6 +42,9 @@ extern struct sim_cassandra sim_cassandra;
 void sim_cassandra_set_node(unsigned node, bool is_up);
 /* Sets sim_network.is_cut. Nodes notice a change only after some seconds, and then replay their hints in any order. */
 void sim_cassandra_set_cut(bool is_cut);
+/* Stores no hints for the rest of this outage of a node or of the link, as after max_hint_window. */
+void sim_cassandra_drop_node_hints(unsigned node);
+void sim_cassandra_drop_link_hints(void);
 /* Returns the time until which faults have had an effect, or may still have one; SIM_NEVER while one lasts. */
 int64_t sim_cassandra_disturbed_until(void);
 /* The same for replicas that lack acknowledged writes, which no hint will bring; SIM_NEVER until a repair. */
@@ -43,5 +53,18 @@ int64_t sim_cassandra_incomplete_until(void);
 bool sim_cassandra_is_idle(void);
 /* Compacts every table, which purges the tombstones that are older than gc_grace_seconds. */
 void sim_cassandra_compact(void);
+
+/* ---- Replicas that lack data ---- */
+
+/* Returns when the first write was lost that no repair has restored, or SIM_NEVER. */
+int64_t sim_cassandra_incomplete_since(void);
+/* Merges all replicas, as `nodetool repair --full` does. Returns false, and does nothing, if a node cannot be reached. */
+bool sim_cassandra_repair(void);
+/* Empties a node, unless that could lose a write that only it and a minority of its datacenter have. Returns whether it did. */
+bool sim_cassandra_replace_node(unsigned node);
+/* Raises KEYSPACE from one replica to one on each node. Each partition stays only on the node that owned it. */
+void sim_cassandra_raise_replication(const char *keyspace);
+/* Adds an empty datacenter to the cluster and to KEYSPACE. A repair stands for its rebuild. */
+void sim_cassandra_add_datacenter(const char *keyspace);
 
 #endif

@@ -7,7 +7,7 @@
 #include "simulation/cassandra/schema.h"
 
 /* Cassandra's defaults. */
-enum { BATCH_BYTES_MAX = 50 << 10, MUTATION_BYTES_MAX = 16 << 20, PAGE_ROWS = 5000 };
+enum { BATCH_BYTES_MAX = 50 << 10, MUTATION_BYTES_MAX = 16 << 20, PAGE_ROWS = 5000, TOMBSTONES_MAX = 100000 };
 
 /* All but the first end in a timeout. */
 enum fate { ANSWERED, NEVER_APPLIED, APPLIED_AT_ONCE, APPLIED_LATER };
@@ -73,6 +73,11 @@ static void answer(struct cql_request *request, struct ph_cql_result *result)
     cql_count_work(-1);
     if (request->is_unsure && result->error.status == PH_CQL_UNAVAILABLE) {
         result->error.status = PH_CQL_FAILED;
+    }
+    if (sim_cassandra.reach != NULL && result->error.status == PH_CQL_TOMBSTONES) {
+        sim_cassandra.reach("tombstone-failure");
+    } else if (sim_cassandra.reach != NULL && request->paging.len > 0 && result->cells.count > 0) {
+        sim_cassandra.reach("second-page");
     }
     request->done(request, result);
 }
@@ -313,13 +318,37 @@ static void propose_and_commit(struct attempt *attempt)
     }
 }
 
+/* A client may expect one page from a LIMIT that is a constant, and from a table that does not grow with the site. */
+static size_t page_rows_of(const struct cql_request *request)
+{
+    const struct cql_statement *select = request->calls[0].statement;
+    const bool is_small = select->table->is_system || strcmp(select->table->name, "settings") == 0 ||
+                          (select->limit != NULL && select->limit->kind != CQL_PARAMETER);
+    return sim_cassandra.page_rows != 0 && !is_small ? sim_cassandra.page_rows
+           : request->settings.page_rows != 0        ? request->settings.page_rows
+                                                     : PAGE_ROWS;
+}
+
+/* Only a range can have as many tombstones as the real limit. A read by keys cannot. */
+static size_t tombstones_max_of(const struct cql_statement *select)
+{
+    bool has_range = false;
+    for (size_t i = 0; i < select->where.count; i++) {
+        has_range |=
+            select->where.items[i].comparison != CQL_EQ && select->where.items[i].comparison != CQL_IN;
+    }
+    const bool is_lowered = sim_cassandra.tombstones_max != 0 && has_range &&
+                            ph_bytes_has_word(PH_BYTES("pop3metadata messageidtable imapuidtable"),
+                                              ph_bytes_str(select->table->name));
+    return is_lowered ? sim_cassandra.tombstones_max : TOMBSTONES_MAX;
+}
+
 static void select_rows(void *ctx)
 {
     struct attempt *attempt = ctx;
     const struct cql_request *request = attempt->request;
-    const struct cql_read read = {attempt->nodes,
-                                  request->settings.page_rows != 0 ? request->settings.page_rows : PAGE_ROWS,
-                                  request->paging};
+    const struct cql_read read = {attempt->nodes, page_rows_of(request), request->paging,
+                                  tombstones_max_of(request->calls[0].statement)};
     if (request->calls[0].statement->table->is_system) {
         cql_describe_schema();
     }

@@ -7,7 +7,7 @@
 
 #include "simulation/cassandra/statement.h"
 
-enum { TOMBSTONES_MAX = 100000, COLUMNS_MAX = 64 };
+enum { COLUMNS_MAX = 64 };
 
 /* ---- One partition, from several replicas ---- */
 
@@ -459,9 +459,10 @@ static bool scan_slice(struct scan *s, struct cql_partition *partition, const st
             is_reversed ? s->resume_row.start : s->resume_row.end;
     }
     while (low < high && !s->is_done && !(has_found && s->select->is_distinct) &&
-           s->reader.tombstones <= TOMBSTONES_MAX) {
+           s->reader.tombstones <= s->read->tombstones_max) {
         struct cql_row *row = partition->rows.items[is_reversed ? --high : low++];
-        if (read_row(&s->reader, row) && s->reader.tombstones <= TOMBSTONES_MAX && passes_filter(s, true)) {
+        if (read_row(&s->reader, row) && s->reader.tombstones <= s->read->tombstones_max &&
+            passes_filter(s, true)) {
             has_found = true;
             emit(s, s->select->is_distinct ? NULL : row);
         }
@@ -493,7 +494,7 @@ static void scan_partition(struct scan *s, const struct cql_key *key)
         emit(s, NULL);
     }
     s->reader.partition = NULL;
-    if (s->reader.tombstones > TOMBSTONES_MAX) {
+    if (s->reader.tombstones > s->read->tombstones_max) {
         cql_refuse(PH_CQL_TOMBSTONES, "READ_TOO_MANY_TOMBSTONES");
     }
     close_view(&view, s->select, s->read->nodes);

@@ -126,6 +126,7 @@ struct cql_read {
     unsigned nodes; /* a bit for each replica to read; those that differ are repaired */
     size_t page_rows;
     struct ph_bytes paging;
+    size_t tombstones_max;
 };
 
 void cql_select(const struct cql_call *call, const struct cql_read *read, struct ph_cql_result *result);

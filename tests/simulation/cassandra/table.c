@@ -479,12 +479,17 @@ void cql_partition_stamp(struct cql_partition *partition, int64_t timestamp)
     }
 }
 
+void cql_empty_replica(struct cql_table *table, unsigned node)
+{
+    while (table->replicas[node].count > 0) {
+        cql_partition_free(table->replicas[node].items[--table->replicas[node].count]);
+    }
+    table->accepted[node].count = 0;
+}
+
 void cql_truncate(struct cql_table *table)
 {
     for (unsigned node = 0; node < CQL_NODES_MAX; node++) {
-        while (table->replicas[node].count > 0) {
-            cql_partition_free(table->replicas[node].items[--table->replicas[node].count]);
-        }
-        table->accepted[node].count = 0;
+        cql_empty_replica(table, node);
     }
 }

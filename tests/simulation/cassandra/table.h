@@ -131,6 +131,8 @@ size_t cql_range_markers_in(const struct cql_partition *partition, const struct 
                             int64_t now_s);
 /* Drops deleted cells from a replica, and tombstones that are older than gc_grace_seconds. */
 void cql_compact(struct cql_table *table, unsigned node, int64_t now_s);
+/* Drops a node's data and its state of Paxos. */
+void cql_empty_replica(struct cql_table *table, unsigned node);
 void cql_truncate(struct cql_table *table);
 
 static inline bool cql_cell_is_live(const struct cql_cell *cell, int64_t now_s)

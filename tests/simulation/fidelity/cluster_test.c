@@ -90,7 +90,9 @@ static int reset(void **state)
     for (unsigned node = 0; node < NODES; node++) {
         sim_cassandra_set_node(node, true);
     }
+    sim_cassandra.slow_nodes = sim_cassandra.page_rows = 0;
     set_cut(false);
+    assert_true(sim_cassandra_repair());
     client_define(dc1, "TRUNCATE @t");
     client_define(dc1, "TRUNCATE @brief");
     return 0;
@@ -266,6 +268,112 @@ static void test_a_missed_deletion_is_undone_only_after_the_grace(void **state)
     }
 }
 
+static void test_a_write_without_a_hint_arrives_with_the_repair(void **state)
+{
+    (void)state;
+    set_cut(true);
+    sim_cassandra_drop_link_hints();
+    assert_runs(dc1, PH_CQL_LOCAL_QUORUM, insert);
+    assert_false(sim_cassandra_repair());
+    set_cut(false);
+    assert_int_equal(holders("t"), IN_DC1);
+    assert_true(sim_cassandra_incomplete_until() == SIM_NEVER);
+    assert_true(sim_cassandra_repair());
+    assert_true(sim_cassandra_incomplete_until() == sim_now());
+    assert_int_equal(number_of(dc2, PH_CQL_LOCAL_QUORUM, "SELECT w FROM @t WHERE k = 1"), 2);
+}
+
+static void test_hints_are_stored_again_in_the_next_outage(void **state)
+{
+    for (unsigned outage = 0; outage < 2; outage++) {
+        (void)reset(state);
+        set_node(5, false);
+        if (outage == 0) {
+            sim_cassandra_drop_node_hints(5);
+        }
+        assert_runs(dc1, PH_CQL_EACH_QUORUM, insert);
+        set_node(5, true);
+        assert_int_equal(holders("t"), outage == 0 ? EVERYWHERE >> 1 : EVERYWHERE);
+    }
+}
+
+static void test_a_repair_spreads_a_deletion_only_within_the_grace(void **state)
+{
+    for (int64_t wait = GRACE - SIM_HOUR; wait <= GRACE + SIM_HOUR; wait += 2 * SIM_HOUR) {
+        (void)reset(state);
+        assert_runs(dc1, PH_CQL_ALL, insert);
+        write_only_to_dc1(delete);
+        sim_sleep(wait);
+        sim_cassandra_compact();
+        assert_true(sim_cassandra_repair());
+        assert_int_equal(number_of(dc1, PH_CQL_LOCAL_ONE, select_v), wait < GRACE ? MISSING : 1);
+        assert_int_equal(number_of(dc2, PH_CQL_LOCAL_ONE, select_v), wait < GRACE ? MISSING : 1);
+    }
+}
+
+static void test_one_empty_node_hides_nothing_from_a_quorum(void **state)
+{
+    for (unsigned i = 0; i < TRIES; i++) {
+        (void)reset(state);
+        assert_runs(dc1, PH_CQL_ALL, insert);
+        assert_true(sim_cassandra_replace_node(0));
+        assert_false(sim_cassandra_replace_node(1));
+        assert_int_equal(holders("t"), EVERYWHERE - 1);
+        assert_int_equal(number_of(dc1, PH_CQL_LOCAL_QUORUM, select_v), 1);
+    }
+}
+
+static void test_two_new_replicas_are_a_quorum_without_the_row(void **state)
+{
+    (void)state;
+    assert_runs(dc1, PH_CQL_ALL, insert);
+    sim_cassandra_raise_replication("test");
+    assert_int_equal(__builtin_popcount(holders("t") & IN_DC1), 1);
+    const unsigned owner = (unsigned)__builtin_ctz(holders("t"));
+    set_node(owner, false);
+    assert_int_equal(number_of(dc1, PH_CQL_LOCAL_QUORUM, select_v), MISSING);
+    set_node(owner, true);
+    assert_true(sim_cassandra_repair());
+    assert_int_equal(holders("t"), EVERYWHERE);
+}
+
+static void test_a_new_datacenter_has_only_new_writes_until_its_rebuild(void **state)
+{
+    (void)state;
+    sim_cassandra.datacenters = 1;
+    assert_runs(dc1, PH_CQL_ALL, insert);
+    sim_cassandra_add_datacenter("test");
+    assert_runs(dc1, PH_CQL_ALL, "UPDATE @t SET w = 3 WHERE k = 1");
+    assert_int_equal(number_of(dc2, PH_CQL_LOCAL_QUORUM, select_v), MISSING);
+    assert_int_equal(number_of(dc2, PH_CQL_LOCAL_QUORUM, "SELECT w FROM @t WHERE k = 1"), 3);
+    assert_true(sim_cassandra_repair());
+    assert_int_equal(number_of(dc2, PH_CQL_LOCAL_QUORUM, select_v), 1);
+}
+
+static void test_a_quorum_does_not_wait_for_a_slow_node(void **state)
+{
+    (void)state;
+    sim_cassandra.slow_nodes = 1;
+    assert_runs(dc1, PH_CQL_EACH_QUORUM, insert);
+    assert_int_equal(holders("t") & 1, 0);
+    sim_sleep(SETTLING);
+    assert_int_equal(holders("t"), EVERYWHERE);
+}
+
+static void test_small_pages_spare_a_constant_limit(void **state)
+{
+    (void)state;
+    sim_cassandra.page_rows = 1;
+    assert_runs(dc1, PH_CQL_ALL, insert);
+    assert_runs(dc1, PH_CQL_ALL, "INSERT INTO @t (k) VALUES (2)");
+    for (size_t rows = 1; rows <= 2; rows++) {
+        struct ph_cql_result *page =
+            run(dc1, PH_CQL_ALL, rows == 1 ? "SELECT k FROM @t" : "SELECT k FROM @t LIMIT 2");
+        assert_int_equal(ph_cql_result_row_count(page), rows);
+        ph_cql_result_free(page);
+    }
+}
+
 static int open_sessions(void **state)
 {
     (void)state;
@@ -294,6 +402,14 @@ int main(void)
         cmocka_unit_test_setup(test_local_rounds_do_not_cross_a_cut, reset),
         cmocka_unit_test_setup(test_a_fast_clock_does_not_date_rounds_on_other_keys, reset),
         cmocka_unit_test_setup(test_a_missed_deletion_is_undone_only_after_the_grace, reset),
+        cmocka_unit_test_setup(test_a_write_without_a_hint_arrives_with_the_repair, reset),
+        cmocka_unit_test_setup(test_hints_are_stored_again_in_the_next_outage, reset),
+        cmocka_unit_test_setup(test_a_repair_spreads_a_deletion_only_within_the_grace, reset),
+        cmocka_unit_test_setup(test_one_empty_node_hides_nothing_from_a_quorum, reset),
+        cmocka_unit_test_setup(test_two_new_replicas_are_a_quorum_without_the_row, reset),
+        cmocka_unit_test_setup(test_a_new_datacenter_has_only_new_writes_until_its_rebuild, reset),
+        cmocka_unit_test_setup(test_a_quorum_does_not_wait_for_a_slow_node, reset),
+        cmocka_unit_test_setup(test_small_pages_spare_a_constant_limit, reset),
     };
     return cmocka_run_group_tests(tests, open_sessions, NULL);
 }

@@ -4,74 +4,72 @@
 #include <stdlib.h>
 
 #include "simulation/cassandra/table.h"
-#include "simulation/world/plan.h"
+#include "simulation/world/faults.h"
 
 #define LAG (3 * SIM_SECOND)
+#define LONG_LAG (150 * SIM_SECOND)
 enum { TIMEOUT_PERCENT = 8 };
 
-/* Records the fault, so that a violation can name it, and returns its duration. */
-static int64_t begin(const struct sim_step *step)
+void sim_record_fault(const struct sim_step *step)
 {
     sim_disturb(sim_now());
-    (void)sim_end(sim_begin((struct sim_event){SIM_COMMAND, step->action->name, .server = step->server}),
-                  SIM_DONE, "");
+    struct sim_event *event =
+        sim_begin((struct sim_event){SIM_COMMAND, step->action->name, .server = step->server});
+    event->action = step->action->name;
+    (void)sim_end(event, SIM_DONE, "");
+}
+
+/* Returns the fault's duration. */
+static int64_t begin(const struct sim_step *step)
+{
+    sim_record_fault(step);
     return sim_number(step->words[0]) * SIM_SECOND;
 }
 
-/* Calls SET with true, waits, and calls it with false unless another such fault is still running. PROBLEM is the kind that
- * must be reported in the meantime, or NULL. */
-static void last(const struct sim_step *step, unsigned *running, void (*set)(unsigned node, bool is_on),
-                 unsigned node, const char *problem)
+/* The node is in the datacenter of the step's server. */
+unsigned sim_node_of(const struct sim_step *step)
 {
-    const int64_t duration = begin(step);
-    ++*running;
-    set(node, true);
-    if (problem != NULL) {
-        sim_expect_problem(step, problem, duration);
+    const char *word = strchr(step->action->words, 'n');
+    const unsigned count = sim_cassandra.nodes_per_datacenter;
+    return word == NULL ? 0
+                        : step->server % sim_cassandra.datacenters * count +
+                              sim_number(step->words[word - step->action->words]) % count;
+}
+
+void sim_switch_fault(enum sim_fault fault, unsigned node, bool begins)
+{
+    static unsigned running[SIM_FAULT_COUNT][CQL_NODES_MAX];
+    running[fault][node] += begins ? 1 : -1U;
+    const bool is_on = running[fault][node] > 0;
+    switch (fault) {
+    case SIM_CUT: sim_cassandra_set_cut(is_on); break;
+    case SIM_LAG:
+    case SIM_LONG_LAG:
+        sim_cassandra.replication_lag = running[SIM_LONG_LAG][0] > 0 ? LONG_LAG
+                                        : running[SIM_LAG][0] > 0    ? LAG
+                                                                     : 0;
+        break;
+    case SIM_TIMEOUTS: sim_cassandra.timeout_percent = is_on ? TIMEOUT_PERCENT : 0; break;
+    case SIM_NODE_DOWN: sim_cassandra_set_node(node, !is_on); break;
+    case SIM_NODE_SLOW:
+        sim_cassandra.slow_nodes = (sim_cassandra.slow_nodes & ~(1U << node)) | (unsigned)is_on << node;
+        break;
+    case SIM_FAULT_COUNT: break;
     }
-    sim_sleep(duration);
-    set(node, --*running > 0);
     sim_disturb(sim_now());
 }
 
-static void set_cut(unsigned node, bool is_on)
+void sim_run_fault(const struct sim_step *step)
 {
-    (void)node;
-    sim_cassandra_set_cut(is_on);
-}
-
-static void set_lag(unsigned node, bool is_on)
-{
-    (void)node;
-    sim_cassandra.replication_lag = is_on ? LAG : 0;
-}
-
-static void set_timeouts(unsigned node, bool is_on)
-{
-    (void)node;
-    sim_cassandra.timeout_percent = is_on ? TIMEOUT_PERCENT : 0;
-}
-
-static void set_node_down(unsigned node, bool is_on)
-{
-    sim_cassandra_set_node(node, !is_on);
-}
-
-static void disturb_cluster(const struct sim_step *step)
-{
-    static void (*const setters[])(unsigned, bool) = {set_cut, set_lag, set_timeouts};
-    static unsigned running[sizeof setters / sizeof setters[0]];
-    last(step, &running[step->action->variant], setters[step->action->variant], 0,
-         setters[step->action->variant] == set_cut ? "datacenter" : NULL);
-}
-
-/* The node is in the datacenter of the step's server. */
-static void kill_node(const struct sim_step *step)
-{
-    static unsigned running[CQL_NODES_MAX];
-    const unsigned count = sim_cassandra.nodes_per_datacenter;
-    const unsigned node = step->server % 2 * count + sim_number(step->words[1]) % count;
-    last(step, &running[node], set_node_down, node, "cassandra");
+    const enum sim_fault fault = (enum sim_fault)step->action->variant;
+    const unsigned node = sim_node_of(step);
+    const int64_t duration = begin(step);
+    sim_switch_fault(fault, node, true);
+    if (fault == SIM_NODE_DOWN || (fault == SIM_CUT && sim_cassandra.datacenters > 1)) {
+        sim_expect_problem(step, fault == SIM_CUT ? "datacenter" : "cassandra", duration);
+    }
+    sim_sleep(duration);
+    sim_switch_fault(fault, node, false);
 }
 
 static void stop_server(const struct sim_step *step)
@@ -95,15 +93,32 @@ static void set_clock(const struct sim_step *step)
 }
 
 static const struct sim_action actions[] = {
-    {"cut", "t", SIM_FAULTS, 10, disturb_cluster, .variant = 0},
-    {"lag", "s", SIM_FAULTS, 3, disturb_cluster, .variant = 1},
-    {"timeouts", "s", SIM_FAULTS, 3, disturb_cluster, .variant = 2},
-    {"kill-node", "sn", SIM_FAULTS, 3, kill_node},
+    {"cut", "t", SIM_FAULTS, 10, sim_run_fault, .variant = SIM_CUT},
+    {"lag", "s", SIM_FAULTS, 3, sim_run_fault, .variant = SIM_LAG},
+    {"timeouts", "s", SIM_FAULTS, 3, sim_run_fault, .variant = SIM_TIMEOUTS},
+    {"kill-node", "sn", SIM_FAULTS, 3, sim_run_fault, .variant = SIM_NODE_DOWN},
     {"kill", "s", SIM_FAULTS, 4, stop_server, .variant = SIGKILL},
     {"restart", "s", SIM_FAULTS, 1, stop_server, .variant = SIGTERM},
     {"pause", "s", SIM_FAULTS, 1, pause_server},
     {"clock", "c", SIM_FAULTS, 3, set_clock},
+    {"far-clock", "G", SIM_FAULTS, 0, set_clock},
+    {"long-lag", "s", SIM_FAULTS, 0, sim_run_fault, .variant = SIM_LONG_LAG},
+    {"long-pause", "H", SIM_FAULTS, 0, pause_server},
+    {"slow-node", "sn", SIM_FAULTS, 0, sim_run_fault, .variant = SIM_NODE_SLOW},
     {0},
 };
 
-const struct sim_area sim_fault_area = {.actions = actions};
+static const struct sim_pool pools[] = {
+    {'G', "-27 -27 -12 12 27 27"}, /* two servers stay less than 55 seconds apart */
+    {'H', "65 100 150"},
+    {0},
+};
+
+static const struct sim_theme themes[] = {
+    {"delays",
+     "far-clock far-clock long-lag long-pause slow-node deliver deliver deliver deliver read read delete "
+     "delete flag move append passwd forward stop-forward"},
+    {0},
+};
+
+const struct sim_area sim_fault_area = {.actions = actions, .pools = pools, .themes = themes};

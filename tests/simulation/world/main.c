@@ -14,7 +14,7 @@
 #include <sys/resource.h>
 #include <sysexits.h>
 
-#include "simulation/world/plan.h"
+#include "simulation/world/faults.h"
 
 enum { CPU_SECONDS_MAX = 120, STALL_ONE_IN = 200, STREAM = 3000, CLOCK_ERROR_MAX_US = 500 };
 
@@ -53,6 +53,7 @@ static void build_site(const char *directory)
     sim_cassandra.clock_offsets[1] = sim_between(&random, -CLOCK_ERROR_MAX_US, CLOCK_ERROR_MAX_US);
     sim_cassandra.trace = sim_is_shown(SIM_SHOW_CQL) ? show_statement : NULL;
     inject_bug(sim_settings.bug);
+    sim_prepare_store();
     sim_relay_start();
     sim_servers_start(directory);
     sim_history.is_auditing = true; /* these commands are not drawn */
@@ -71,6 +72,9 @@ static void build_site(const char *directory)
     }
     sim_history.is_auditing = false;
     sim_sleep(SIM_GRACE);
+    if (!sim_has_datacenter(1)) {
+        sim_pass(SIM_HOUR); /* a new server would find the users of a younger site in the change feed */
+    }
 }
 
 static unsigned parse_topics(const char *list)

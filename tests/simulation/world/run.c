@@ -2,7 +2,7 @@
 /* Carries out a plan, and lets time pass. */
 #include <stdlib.h>
 
-#include "simulation/world/plan.h"
+#include "simulation/world/faults.h"
 
 #define CALM_PATIENCE (30 * SIM_MINUTE)
 #define ROUND (4 * SIM_SECOND)
@@ -85,7 +85,9 @@ void sim_pass(int64_t duration)
 
 static void let_hours_pass(const struct sim_step *step)
 {
-    sim_await_calm();
+    if (sim_begin_wait(sim_number(step->words[0]) * SIM_HOUR)) {
+        return;
+    }
     sim_current_action = step->action->name;
     (void)sim_end(sim_begin((struct sim_event){SIM_COMMAND, step->action->name}), SIM_DONE, "");
     sim_current_action = NULL;

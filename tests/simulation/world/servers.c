@@ -10,7 +10,7 @@
 #include "app/server/server.h"
 #include "dns/test_resolver.h"
 #include "simulation/kernel/kernel-private.h"
-#include "simulation/world/history.h"
+#include "simulation/world/faults.h"
 
 #define RESTART_DELAY (5 * SIM_SECOND)
 
@@ -105,6 +105,7 @@ static void take_log_line(const struct sim_process *process, struct ph_bytes byt
     const char *rest = strstr(line, "level=");
     servers[process->host[0] - 'a'].is_ready |= strstr(line, "event=ready") != NULL;
     sim_count_log_line(line);
+    sim_follow_advice((unsigned)(process->host[0] - 'a'), line);
     sim_show(SIM_SHOW_LOG, "%s %s", process->host, rest != NULL ? rest : line);
     if (strstr(line, " error=bug") != NULL || strstr(line, " error=corrupt") != NULL) {
         sim_violation("error-logged", 0, "server %s logs: %s", process->host, rest != NULL ? rest : line);
@@ -159,8 +160,7 @@ void sim_servers_start(const char *directory)
         (void)mkdir(servers[i].directory, 0700);
     }
     sim_servers_configure();
-    const char *replication =
-        sim_printf("dc1=%u,dc2=%u", (unsigned)sim_settings.nodes, (unsigned)sim_settings.nodes);
+    const char *replication = sim_first_replication();
     const char *const create[] = {"posthouse", "schema",   "create",         "--replication",
                                   replication, "--config", servers[0].config};
     if (run_command(ph_cli_schema, create, sizeof create / sizeof create[0]) != 0) {
@@ -171,13 +171,19 @@ void sim_servers_start(const char *directory)
     }
     const int64_t deadline = sim_now() + SIM_MINUTE;
     for (unsigned i = 0; i < sim_settings.servers; i++) {
-        while (!servers[i].is_ready) {
+        while (!servers[i].is_ready && sim_has_datacenter(i)) {
             sim_sleep(100 * SIM_MS);
             if (sim_now() > deadline) {
                 sim_abort("server %c does not start; --show log says why", 'a' + i);
             }
         }
     }
+}
+
+void sim_server_upgrade_schema(unsigned server)
+{
+    const char *const upgrade[] = {"posthouse", "schema", "upgrade", "--config", servers[server].config};
+    (void)run_command(ph_cli_schema, upgrade, sizeof upgrade / sizeof upgrade[0]);
 }
 
 struct sim_process *sim_server(unsigned server)

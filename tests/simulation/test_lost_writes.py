@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lost writes and lowered limits have their effect, and what Cassandra documents is no violation."""
+
+import pytest
+from simulating.runs import Plan
+
+pytestmark = pytest.mark.extended
+
+
+def trace_of(simulator, text: str, topics: str = "steps") -> list[str]:
+    run = simulator.run(Plan.parse(text), topics)
+    assert run.violations == []
+    return run.trace
+
+
+@pytest.mark.parametrize(("cut", "returns"), [("lasting-cut", False), ("cut-beyond-grace", True)])
+def test_deleted_mail_returns_only_beyond_the_grace(simulator, cut, returns):
+    trace = trace_of(simulator, f"site profile=lwt-free\n+1 a deliver ann\n+6 a {cut}\n+15 a delete ann jmap 0\n+1 a wait 260\n")
+    repair = next(number for number, line in enumerate(trace) if "the replicas are repaired" in line)
+    assert any("INBOX of ann" in line and "m1" in line.split() for line in trace[repair:]) == returns
+
+
+def test_mail_from_a_long_cut_arrives_with_the_repair(simulator):
+    trace = trace_of(simulator, "+1 a long-cut 20\n+15 a deliver ann\n+60 b read ann pop3\n+1 a repair\n+1 b read ann pop3\n")
+    assert ["m1" in line.split() for line in trace if "b: pop3 INBOX of ann" in line][:2] == [False, True]
+
+
+def test_a_datacenter_that_is_rebuilt_first_serves_all_mail(simulator):
+    trace = trace_of(simulator, "site one_datacenter=1 s3=1 encrypted=1\n+1 a deliver ann\n")
+    assert any("b: pop3 INBOX of ann" in line and "m1" in line.split() for line in trace)
+
+
+def test_a_read_over_the_tombstone_limit_is_repeated_in_slices(simulator):
+    steps = "+1 a deliver-bulk ann\n+5 a admin-clear ann INBOX\n+5 a read ann pop3\n"
+    assert any("READ_TOO_MANY_TOMBSTONES" in line for line in trace_of(simulator, f"site delay_ms=1 tombstones=20 page_rows=5\n{steps}", "cql"))
