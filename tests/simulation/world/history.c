@@ -184,8 +184,10 @@ bool sim_is_before(const struct sim_event *first, const struct sim_event *second
 bool sim_is_visible(const struct sim_event *first, const struct sim_event *second, int64_t time)
 {
     const bool is_local = first->server % SIM_DATACENTERS == second->server % SIM_DATACENTERS;
+    const bool can_read = second->is_calm || (second->is_only_cut && !sim_has_profile("lwt"));
+    const bool is_current = second->is_complete && (can_read || !second->follows_noop);
     return first->outcome == SIM_DONE &&
-           (first->in_force <= time || (is_local && first->end <= time && second->is_complete));
+           (first->in_force <= time || (is_local && first->end <= time && is_current));
 }
 
 const struct sim_event *sim_event_at(size_t index)

@@ -139,7 +139,8 @@ struct sim_event {
     bool wants_report;
     const char *second_name; /* another recipient of a delivery, or NULL */
     const char *recipients;  /* the local parts of those outside, separated by spaces */
-    bool has_all_items;      /* of a queue deletion: the queue could be listed just before */
+    bool follows_noop;  /* of an IMAP listing; NOOP succeeds even if the server cannot read the changes */
+    bool has_all_items; /* of a queue deletion: the queue could be listed just before */
 
     /* Of a POP3 login: */
     int64_t quit_at, closed_at;

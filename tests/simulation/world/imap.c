@@ -106,6 +106,7 @@ static enum sim_outcome select_folder(struct sim_client *client, struct sim_even
     if (client->selected != NULL && strcmp(client->selected->folder, listing->folder) == 0) {
         listing->uid_validity = client->selected->uid_validity;
         listing->folder_id = client->selected->folder_id;
+        listing->follows_noop = true;
         return ask(client, "NOOP", NULL);
     }
     responses found = {0};
@@ -224,9 +225,12 @@ static enum sim_outcome change(struct sim_client *client, const struct sim_chang
 /* RANGES is a set such as 1:4,7. */
 static void remove_vanished(struct sim_cache *cache, const char *ranges)
 {
-    for (char *end = NULL; end == NULL || *end == ','; ranges = end + 1) {
+    for (bool has_more = true; has_more;) {
+        char *end;
         const uint64_t first = strtoull(ranges, &end, 10);
         const uint64_t last = *end == ':' ? strtoull(end + 1, &end, 10) : first;
+        has_more = *end == ',';
+        ranges = end + 1;
         const char *id;
         json_t *value;
         void *next;
