@@ -256,9 +256,9 @@ static void judge_id(struct life *life, const struct sim_event *listing, const s
             const char *id = find_message(first, item->message, &count)->id;
             if (strcmp(id, item->id) != 0 && count_placings(life, listing) == 1 &&
                 count_placings(life, first) == 1) {
-                sim_violation("id-changed", life->person, "%s: m%u has the id %s on %c, and had %s on %c",
-                              listing->text, item->message, item->id, 'a' + listing->server, id,
-                              'a' + first->server);
+                sim_violation(sim_uses(listing, "imap") ? "uid-changed" : "id-changed", life->person,
+                              "%s: m%u has the id %s on %c, and had %s on %c", listing->text, item->message,
+                              item->id, 'a' + listing->server, id, 'a' + first->server);
             }
             return;
         }
