@@ -32,4 +32,5 @@ def test_a_datacenter_that_is_rebuilt_first_serves_all_mail(simulator):
 
 def test_a_read_over_the_tombstone_limit_is_repeated_in_slices(simulator):
     steps = "+1 a deliver-bulk ann\n+5 a admin-clear ann INBOX\n+5 a read ann pop3\n"
-    assert any("READ_TOO_MANY_TOMBSTONES" in line for line in trace_of(simulator, f"site delay_ms=1 tombstones=20 page_rows=5\n{steps}", "cql"))
+    trace = trace_of(simulator, f"site delay_ms=1 tombstones=20 page_rows=5\n{steps}", "cql")
+    assert any("READ_TOO_MANY_TOMBSTONES" in line for line in trace)
