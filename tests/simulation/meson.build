@@ -114,7 +114,6 @@ foreach name : [
   'ph_cql_prepare',
   'ph_cql_queue',
   'ph_deleter_start',
-  'ph_deleter_wants',
   'ph_http_admit_user',
   'ph_http_header',
   'ph_http_is_gone',
@@ -134,9 +133,14 @@ foreach name : [
 endforeach
 
 # These replace their copies in the library: see world/limits.h.
-small_snapshots = static_library(
-  'small-snapshots',
-  files('../../src/mailbox/cluster/view_load.c', '../../src/mailbox/deferred/view_allot.c'),
+low_thresholds = static_library(
+  'low-thresholds',
+  files(
+    '../../src/mailbox/cluster/view_load.c',
+    '../../src/mailbox/deferred/view_allot.c',
+    '../../src/mailbox/deleter/queue.c',
+    '../../src/mailbox/deleter/take.c',
+  ),
   c_args: coverage_args + ['-include', 'simulation/world/limits.h'],
   include_directories: simulation_include,
   dependencies: below,
@@ -183,7 +187,7 @@ executable(
     'world/smtp.c',
   ),
   dependencies: [simulated, test_below, below],
-  objects: small_snapshots.extract_all_objects(recursive: false),
+  objects: low_thresholds.extract_all_objects(recursive: false),
   link_args: world_link_args,
   link_depends: link_needs,
 )

@@ -15,8 +15,7 @@ PROFILES = ["deferred", "lwt-free", "lwt"]
 
 def test_a_step_starts_after_a_write_or_after_the_previous_step(simulator):
     run = simulator.run(Plan.parse("+1 a remove-user ann\n@5 b deliver bob\n+9 a passwd cat\n@999 b deliver cat\n"), "steps")
-    time_of = {what: next(float(line.split()[0]) for line in reversed(run.trace) if line.endswith(what) or f"{what}@" in line and
-                          float(line.split()[0]) < 60)
+    time_of = {what: next(float(line.split()[0]) for line in run.trace if what in line)
                for what in ("a remove-user ann", "b deliver bob", "user remove ann", "user passwd cat", "b deliver cat")}
     assert time_of["a remove-user ann"] < time_of["b deliver bob"] < time_of["user remove ann"]
     assert time_of["user passwd cat"] == time_of["b deliver cat"]

@@ -343,7 +343,11 @@ static bool is_returned(const struct sim_event *origin, const struct sim_event *
 static bool is_settled_outside(const struct sim_event *origin, const struct sim_event *now,
                                int64_t audit_start)
 {
-    bool is_settled = origin->kind == SIM_SUBMISSION_TO_OUTSIDE || has_arrived(origin, PH_BYTES(""));
+    /* A forward expires while its destination is paused, and so may the bounce to the stranger. */
+    const struct sim_event expiry = {.start = origin->start + QUEUE_LIFETIME,
+                                     .end = origin->start + QUEUE_LIFETIME};
+    bool is_settled = origin->kind == SIM_SUBMISSION_TO_OUTSIDE || has_arrived(origin, PH_BYTES("")) ||
+                      (audit_start > expiry.start && sim_values(SIM_SETTING, "pause", 0, &expiry) != SIM_OFF);
     for (struct ph_bytes rest = ph_bytes_str(origin->recipients != NULL ? origin->recipients : "");
          rest.len > 0;) {
         const struct ph_bytes recipient = ph_bytes_next_word(&rest);

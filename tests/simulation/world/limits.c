@@ -3,7 +3,6 @@
 #include "simulation/world/limits.h"
 
 #include "base/local.h"
-#include "mailbox/deleter/deleter-private.h"
 #include "mailbox/mailbox-private.h"
 #include "simulation/kernel/kernel-private.h"
 #include "simulation/world/plan.h"
@@ -30,12 +29,6 @@ WRAP(int, ph_mailboxes_new, const struct ph_mailboxes_options *options, struct p
     return PH_OK;
 }
 
-WRAP(bool, ph_deleter_wants, struct ph_mailboxes *mailboxes, size_t count)
-{
-    const bool is_large = count >= sim_threshold(PH_DELETER_MESSAGES_MIN);
-    return REAL(ph_deleter_wants)(mailboxes, is_large ? count + PH_DELETER_MESSAGES_MIN : count);
-}
-
 WRAP(int, ph_deleter_start, struct ph_mailboxes *mailboxes, unsigned messages_per_second, size_t backlog_max,
      struct ph_error *err)
 {
@@ -52,6 +45,8 @@ static const struct sim_theme themes[] = {
     {"thresholds",
      "deliver deliver deliver-burst read read watch delete delete delete flag flag move copy append admin-clear restart",
      "threshold=1"},
+    /* A frozen server's lock of a maildrop lapses, and a session on another server of its datacenter claims it. */
+    {"locks", "fetch fetch fetch fetch fetch pause pause deliver", "servers=3"},
     {0},
 };
 

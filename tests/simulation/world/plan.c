@@ -303,24 +303,43 @@ static void draw_relapse(struct drawing *d, const struct sim_step *first)
     add_step(d, next);
 }
 
-/* The new holder of NAME may look at their account before the first message. Both may happen before every server has heard of them. */
+static bool changes_name(const struct sim_action *action)
+{
+    return action->group == SIM_NAMES && names_user(action);
+}
+
+/* Adds the action NAME on USER, after the previous step has ended or at a drawn time. */
+static void add_follower(struct drawing *d, const char *name, const char *user, bool is_prompt)
+{
+    struct sim_step step = draw_step(d, find_action(name), is_prompt ? 0 : draw_delay(&d->random));
+    step.words[0] = user;
+    step.after_write = is_prompt ? AFTER_THE_END : 0;
+    add_step(d, step);
+}
+
+/* The new holder of NAME may look at their account before the first message, which creates rows that later ones find.
+ * That message may come before every server has heard of them, or while another name changes and servers drop their caches. */
 static void draw_heir(struct drawing *d, const char *name)
 {
-    static const char *const actions[] = {"add-user", "read", "deliver", "read"};
     const bool is_prompt = sim_chance(&d->random, 60);
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
-        struct sim_step step = draw_step(d, find_action(actions[i]), draw_delay(&d->random));
-        step.words[0] = name;
-        if (i == 0) {
-            step.delay += sim_between(&d->random, 1, 10) * SIM_SECOND;
-        } else if (is_prompt) {
-            step.delay = 0;
-            step.after_write = AFTER_THE_END;
-        }
-        if (i == 0 || sim_chance(&d->random, 75)) {
-            add_step(d, step);
-        }
+    struct sim_step step = draw_step(d, find_action("add-user"), sim_between(&d->random, 1, 12) * SIM_SECOND);
+    step.words[0] = name;
+    add_step(d, step);
+    for (unsigned left = sim_below(&d->random, 3); left > 0; left--) {
+        add_follower(d, "read", name, is_prompt);
     }
+    if (sim_chance(&d->random, 50)) {
+        add_follower(d, "deliver", name, is_prompt);
+        return;
+    }
+    struct sim_step other = draw_step(d, draw_weighted(d, changes_name), SIM_SECOND + draw_delay(&d->random));
+    while (strcmp(other.words[0], name) == 0) {
+        other.words[0] = draw_word(d, other.action->words[0], 0);
+    }
+    add_step(d, other);
+    step = draw_step(d, find_action("deliver"), 0);
+    step.words[0] = name;
+    add_within(d, step, false);
 }
 
 static void draw_episode(struct drawing *d)
