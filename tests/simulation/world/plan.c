@@ -325,14 +325,15 @@ static void draw_heir(struct drawing *d, const char *name)
     struct sim_step step = draw_step(d, find_action("add-user"), sim_between(&d->random, 1, 12) * SIM_SECOND);
     step.words[0] = name;
     add_step(d, step);
-    for (unsigned left = sim_below(&d->random, 3); left > 0; left--) {
+    if (sim_chance(&d->random, 80)) {
         add_follower(d, "read", name, is_prompt);
+        d->plan->items[d->plan->count - 1].words[1] = "jmap"; /* it asks for counts too */
     }
     if (sim_chance(&d->random, 50)) {
         add_follower(d, "deliver", name, is_prompt);
         return;
     }
-    struct sim_step other = draw_step(d, draw_weighted(d, changes_name), SIM_SECOND + draw_delay(&d->random));
+    struct sim_step other = draw_step(d, draw_weighted(d, changes_name), 2 * SIM_SECOND + draw_delay(&d->random));
     while (strcmp(other.words[0], name) == 0) {
         other.words[0] = draw_word(d, other.action->words[0], 0);
     }
