@@ -45,8 +45,6 @@ static const struct sim_theme themes[] = {
     {"thresholds",
      "deliver deliver deliver-burst read read watch delete delete delete flag flag move copy append admin-clear restart",
      "threshold=1"},
-    /* A frozen server's lock of a maildrop lapses, and a session on another server of its datacenter claims it. */
-    {"locks", "fetch fetch fetch fetch fetch pause pause deliver", "servers=3"},
     {0},
 };
 

@@ -283,6 +283,17 @@ static void draw_overtaken(struct drawing *d, struct sim_step *step)
     step->delay = 0;
 }
 
+/* Freezes a POP3 session until its lock has lapsed. STEP then claims the maildrop on the other server of that datacenter. */
+static void draw_lapsed_lock(struct drawing *d, struct sim_step *step)
+{
+    step->server = 0;
+    step->words[1] = "30";
+    add_step(d, *step);
+    add_step(d, (struct sim_step){SIM_SECOND, step->server, find_action("pause"), {"20"}});
+    step->server = 2;
+    step->delay = sim_between(&d->random, 14000, 21000) * SIM_MS;
+}
+
 /* The next fault starts shortly after the end of FIRST, while the servers recover from it. */
 static void draw_relapse(struct drawing *d, const struct sim_step *first)
 {
@@ -333,7 +344,8 @@ static void draw_heir(struct drawing *d, const char *name)
         add_follower(d, "deliver", name, is_prompt);
         return;
     }
-    struct sim_step other = draw_step(d, draw_weighted(d, changes_name), 2 * SIM_SECOND + draw_delay(&d->random));
+    struct sim_step other =
+        draw_step(d, draw_weighted(d, changes_name), 2 * SIM_SECOND + draw_delay(&d->random));
     while (strcmp(other.words[0], name) == 0) {
         other.words[0] = draw_word(d, other.action->words[0], 0);
     }
@@ -351,7 +363,10 @@ static void draw_episode(struct drawing *d)
     while (d->plan->count < end) {
         struct sim_step step = draw_step(d, draw_action(d, NULL), draw_delay(&d->random));
         const bool is_long = is_one_of(step.action, long_actions);
-        if (d->has_faults && !is_fault(step.action) && sim_chance(&d->random, is_long ? 40 : 3)) {
+        if (d->has_faults && sim_settings.servers > 2 && is_one_of(step.action, "fetch") &&
+            sim_chance(&d->random, 15)) {
+            draw_lapsed_lock(d, &step);
+        } else if (d->has_faults && !is_fault(step.action) && sim_chance(&d->random, is_long ? 40 : 3)) {
             draw_overtaken(d, &step);
         }
         add_step(d, step);
