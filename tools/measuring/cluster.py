@@ -37,11 +37,11 @@ def is_of_cluster(path: str) -> bool:
 
 
 @functools.cache
-def compile_commands() -> dict[str, list[str]]:
-    """Returns the words before `-MD` for each source. Where the simulator compiles one again, its command comes last, and wins."""
+def compile_commands(is_simulator: bool) -> dict[str, list[str]]:
+    """Returns the words before `-MD` for each source. The simulator compiles a few again, with lower thresholds."""
     entries = json.loads((RELEASE / "compile_commands.json").read_text())
     found = {}
-    for entry in sorted(entries, key=lambda one: one["output"].startswith("tests/simulation/")):
+    for entry in sorted(entries, key=lambda one: one["output"].startswith("tests/simulation/") == is_simulator):
         if is_of_cluster(path := entry["file"].removeprefix("../../src/")):
             words = shlex.split(entry["command"])
             found[path] = [word for word in words[:words.index("-MD")] if word not in ("ccache", "-Werror")]
@@ -51,22 +51,26 @@ def compile_commands() -> dict[str, list[str]]:
 def conditions_of(path: str) -> list[counts.Condition]:
     """Reads the branches from clang's coverage mapping of one object."""
     file = ROOT / "src" / path
-    flags = [word for word in compile_commands()[path] if word.startswith(("-I", "-D", "-std")) and "FORTIFY" not in word]
+    flags = [word for word in compile_commands(False)[path] if word.startswith(("-I", "-D", "-std")) and "FORTIFY" not in word]
     with tempfile.NamedTemporaryFile(suffix=".o") as output:
         subprocess.run(["clang", "-w", "-fprofile-instr-generate", "-fcoverage-mapping", *flags, "-c", file, "-o", output.name],
                        cwd=RELEASE, check=True)
         command = ["llvm-cov", "export", "--skip-functions", "--skip-expansions", f"--instr-profile={WORK}/empty.profdata", output.name]
-        files = json.loads(subprocess.check_output(command))["data"][0]["files"]
+        files = json.loads(subprocess.check_output(command, stderr=subprocess.DEVNULL))["data"][0]["files"]
     return [one for entry in files if entry["filename"] == str(file)
             for one in counts.read_conditions(path, file.read_bytes(), entry["branches"])]
 
 
-def compile_changed(path: str, sample: list[mutants.Mutant]) -> pathlib.Path:
+def compile_changed(path: str, sample: list[mutants.Mutant]) -> tuple[pathlib.Path, pathlib.Path]:
+    """Returns the object for the contract suites, and the one for the simulator."""
     source = WORK / "src" / path
     source.parent.mkdir(parents=True, exist_ok=True)
     source.write_bytes(mutants.apply((ROOT / "src" / path).read_bytes(), [one for one in sample if one.condition.path == path]))
-    subprocess.run([*compile_commands()[path], "-w", "-c", source, "-o", source.with_suffix(".o")], cwd=RELEASE, check=True)
-    return source.with_suffix(".o")
+    plain, own = compile_commands(False)[path], compile_commands(True)[path]
+    objects = source.with_suffix(".o"), source.with_suffix(".o" if own == plain else ".simulator.o")
+    for output, command in dict(zip(objects, (plain, own), strict=True)).items():
+        subprocess.run([*command, "-w", "-c", source, "-o", output], cwd=RELEASE, check=True)
+    return objects
 
 
 def link(target: str, objects: list[pathlib.Path]) -> str:
@@ -96,10 +100,11 @@ def create(settings: dict[str, Any], candidates: int, wanted_suites: list[str], 
     (WORK / "empty.proftext").touch()
     subprocess.run(["llvm-profdata", "merge", "-o", WORK / "empty.profdata", WORK / "empty.proftext"], check=True)
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        conditions = [one for some in pool.map(conditions_of, sorted(compile_commands())) for one in some]
+        conditions = [one for some in pool.map(conditions_of, sorted(compile_commands(False))) for one in some]
         sample = mutants.draw_among(conditions, candidates, settings["seed"])
         objects = list(pool.map(lambda path: compile_changed(path, sample), sorted({one.condition.path for one in sample})))
-        link(TARGET, objects)
-        copies = list(pool.map(lambda target: link(target, objects), targets))
-    programs = {name: {"cmd": [copy, *test["cmd"][1:]], "env": test["env"]} for (name, test), copy in zip(suites.items(), copies, strict=True)}
+        link(TARGET, [own for _, own in objects])
+        copies = list(pool.map(lambda target: link(target, [plain for plain, _ in objects]), targets))
+    programs = {name: {"cmd": [copy, *test["cmd"][1:]], "env": test["env"]}
+                for (name, test), copy in zip(suites.items(), copies, strict=True)}
     SAMPLE.write_text(json.dumps(settings | {"programs": programs, "mutants": [dataclasses.asdict(one) for one in sample]}))
