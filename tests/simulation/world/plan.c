@@ -233,7 +233,7 @@ static struct sim_step draw_rival(struct drawing *d, const struct sim_step *firs
     struct sim_step rival = *first;
     if (names_user(first->action) && sim_chance(&d->random, 65)) {
         rival = draw_step(d, draw_action(d, names_user), 0);
-        rival.words[0] = strcmp(first->words[0], pool_of('l')) == 0 ? d->focus : first->words[0];
+        rival.words[0] = sim_starts(first->words[0], pool_of('l')) ? d->focus : first->words[0];
         return rival;
     }
     const size_t word =
@@ -298,7 +298,8 @@ static void draw_lapsed_lock(struct drawing *d, struct sim_step *step)
 static void draw_relapse(struct drawing *d, const struct sim_step *first)
 {
     const char unit = first->action->words[0];
-    if ((unit != 's' && unit != 't') || sim_number(first->words[0]) > RELAPSE_SECONDS_MAX) {
+    if ((unit != 's' && unit != 't') || first->words[0] == NULL ||
+        sim_number(first->words[0]) > RELAPSE_SECONDS_MAX) {
         return;
     }
     int64_t left = sim_number(first->words[0]) * SIM_SECOND;
