@@ -90,7 +90,7 @@ def contract_suites(wanted: list[str]) -> dict[str, dict[str, Any]]:
 
 
 def create(settings: dict[str, Any], candidates: int, wanted_suites: list[str], jobs: int) -> None:
-    build = [ROOT / "tools/build", "--cassandra=quick", "release"]
+    build = [str(ROOT / "tools/build"), "--cassandra=quick", "release"]
     subprocess.run([*build, TARGET], check=True, stdout=subprocess.DEVNULL)
     suites = contract_suites(wanted_suites)
     targets = [str(pathlib.Path(test["cmd"][0]).relative_to(RELEASE)) for test in suites.values()]
