@@ -129,10 +129,14 @@ static int end(struct renaming *r)
     return PH_OK;
 }
 
-/* Reports whether the rename was finished earlier. */
+/* Reports whether the rename was finished earlier, and the account still has the new name. Early releases recorded no holders. */
 static bool is_done(struct renaming *r)
 {
+    struct ph_former_holders former;
+    ph_identity_former(r->states, r->from, &r->arena, &former);
     return has_state(r, PH_ACCOUNT_RENAMED, r->from, r->to) &&
+           (former.count == 0 ||
+            ph_bytes_eq(former.keys[former.count - 1], ph_identity_key(r->states, r->to, &r->arena))) &&
            ph_store_user_check(r->admin->db, r->to, NULL) == PH_OK;
 }
 
