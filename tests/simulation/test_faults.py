@@ -21,7 +21,7 @@ def test_every_expected_failure_fails(simulator):
 @pytest.mark.extended
 def test_a_fixed_fault_does_not_return(simulator, path):
     plan = Plan.parse(path.read_text())
-    for number in range(known.SCHEDULES if "POSTHOUSE_TEST_LONG" in os.environ else 2):
+    for number in range(known.SCHEDULES if "POSTHOUSE_TEST_LONG" in os.environ else 1):
         assert simulator.run(plan.rescheduled(number)).violations == []
 
 

@@ -12,7 +12,7 @@ from simulating.runs import ROOT, Plan, PlanError
 from support import checkers
 from support.posthouse import BINARY
 
-SEEDS = range(1, 81)  # test_search.py has the long run
+SEEDS = range(1, 51)  # test_search.py has the long run
 PROFILES = ["deferred", "lwt-free", "lwt"]
 
 

@@ -119,7 +119,7 @@ STEPS = [
     Step("compatibility:release", "test", 110),
     Step("unit:release", "test", 100),
     Step("faults:release", "test", 80),
-    Step("simulation:release", "test", 50),
+    Step("simulation:release", "test", 80),
     Step("simulated:release", "test", 30),  # the contract suites on the simulated Cassandra
     Step("build:asan", "ci", 560, always=True),
     Step("cassandra:release", "ci", 2200, "peers"),

@@ -70,7 +70,20 @@ static bool is_certain(const struct life *life, const struct sim_event *event)
 
 /* ---- What a listing must show ---- */
 
-/* A deletion that fails can leave \Deleted, which a copy inherits and which hides the message from JMAP. */
+/* Reports whether a copy may have been made between the STORE and the EXPUNGE of DELETION. */
+static bool overlaps_copy(const struct life *life, const struct sim_event *deletion,
+                          const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t at = 0; sim_uses(deletion, "imap") && (event = next_change(life, listing, &at)) != NULL;) {
+        if (event->kind == SIM_COPY && !precedes(event, deletion) && !precedes(deletion, event)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A deletion that fails or overlaps a copy can leave \Deleted, which later copies inherit and which hides the message from JMAP. */
 static bool may_undo(const struct life *life, const struct sim_event *event, const struct sim_event *placing,
                      const struct sim_event *listing)
 {
@@ -81,6 +94,7 @@ static bool may_undo(const struct life *life, const struct sim_event *event, con
     switch (event->kind) {
     case SIM_DELETION:
         return event->outcome != SIM_DONE || is_concurrent ||
+               (sim_uses(listing, "jmap") && overlaps_copy(life, event, listing)) ||
                (!is_earlier &&
                 (is_here || sim_uses(event, "jmap") ||
                  (sim_uses(listing, "jmap") && !sim_is_visible(event, listing, listing->start))));
