@@ -2,7 +2,6 @@
 /* Lowers the product's thresholds. Times stay, because the proofs depend on them. */
 #include "simulation/world/limits.h"
 
-#include "base/local.h"
 #include "mailbox/mailbox-private.h"
 #include "simulation/kernel/kernel-private.h"
 #include "simulation/world/plan.h"
@@ -21,7 +20,10 @@ WRAP(int, ph_mailboxes_new, const struct ph_mailboxes_options *options, struct p
 {
     struct ph_mailboxes_options lowered = *options;
     lowered.floor_deletions = threshold != 0 ? (unsigned)threshold : options->floor_deletions;
-    PH_TRY(REAL(ph_mailboxes_new)(&lowered, out_mailboxes, err));
+    const int result = REAL(ph_mailboxes_new)(&lowered, out_mailboxes, err);
+    if (result != PH_OK) {
+        return result;
+    }
     struct ph_mailbox_caps *caps = &(*out_mailboxes)->caps;
     caps->append_batch_max = sim_threshold(caps->append_batch_max);
     caps->flag_batch_max = sim_threshold(caps->flag_batch_max);
