@@ -73,9 +73,9 @@ static const char *place_of_user(const char *command)
 static struct sim_event *begin(unsigned server, const char *command, const char *name)
 {
     const char *place = place_of_user(command);
-    const char *text =
-        place == NULL ? command
-                      : sim_printf("%.*s%s%s", (int)(place - command), command, sim_address(name), place + 1);
+    const char *text = place == NULL || name == NULL ? command
+                                                     : sim_printf("%.*s%s%s", (int)(place - command), command,
+                                                                  sim_address(name), place + 1);
     return sim_begin(
         (struct sim_event){SIM_COMMAND, text, .server = server, .name = place != NULL ? name : NULL});
 }
