@@ -115,7 +115,7 @@ def test_a_late_password_change_does_not_restore_the_old_password(relayed, user)
     server = relayed.server
     relayed.relay.hold(write_to("user"))
     result = server.cli("user", "passwd", user, "--password-stdin", stdin=b"older-password\n", check=False)
-    assert (result.returncode == 0, relayed.relay.attempts) == ((False, 1) if relayed.is_lwt else (True, 2))
+    assert (result.returncode == 0, relayed.relay.attempts) == ((False, 1) if relayed.is_lwt else (True, 2)), result.stderr
     server.user_passwd(user, "newer-password")
     relayed.relay.release()
     assert not accepts(relayed.skewed, user, "older-password")

@@ -199,7 +199,7 @@ int ph_store_record_check(const struct ph_store_record *record, struct ph_db *db
     return is_older(db, content.mark)
                ? ph_fail(err, PH_EUNAVAILABLE,
                          "%.90s has an older state of the store: put back the current volume, database or "
-                         "write-ahead log; to go on with this state, run `posthouse schema restored`",
+                         "write-ahead log; to accept this state, run `posthouse schema restored`",
                          data_dir)
                : PH_OK;
 }

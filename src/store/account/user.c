@@ -148,12 +148,21 @@ static int update_password(struct ph_db *db, const struct ph_user_row *row, cons
     ph_plan_add_values(&plan, PH_STAGE_TRUTH, PH_STMT_USER_UPDATE_PASSWORD,
                        replaced == NULL ? PH_ENOTFOUND : PH_ECONFLICT, values,
                        replaced == NULL ? count - 1 : count);
-    /* Without a condition, the write follows a read. A process that froze in between would bring a removed user back. */
-    if (!ph_db_traits(db)->is_local && !ph_db_traits(db)->has_conditions) {
-        enum { VALID_US = 2 * 1000 * 1000 };
-        ph_plan_expire(&plan, ph_real_us(&ph_clock_system) + VALID_US);
+    if (ph_db_traits(db)->is_local || ph_db_traits(db)->has_conditions) {
+        return ph_db_apply(db, &plan, err);
     }
-    return ph_db_apply(db, &plan, err);
+    /* Without a condition, the write follows a read. A process that froze in between would bring a removed user back. */
+    enum { VALID_US = 2 * 1000 * 1000 };
+    const uint64_t expires_us = ph_real_us(&ph_clock_system) + VALID_US;
+    ph_plan_expire(&plan, expires_us);
+    const int result = ph_db_apply(db, &plan, err);
+    /* A plan also fails if its write was sent in time, but acknowledged late. */
+    struct ph_user_row stored;
+    const bool is_applied =
+        result == PH_EUNKNOWN_OUTCOME && ph_real_us(&ph_clock_system) >= expires_us &&
+        ph_store_user_get(db, row->name, arena, &stored, &(struct ph_error){0}) == PH_OK &&
+        ph_bytes_eq(stored.password, row->password);
+    return is_applied ? PH_OK : result;
 }
 
 /* In profile lwt, Paxos dates a write when it arrives. The condition on the replaced hash keeps a request that timed
