@@ -102,6 +102,7 @@ endif
 
 world_link_args = []
 foreach name : [
+  'PKCS5_PBKDF2_HMAC',
   'curl_easy_getinfo',
   'curl_easy_setopt',
   'curl_multi_add_handle',

@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <link.h>
+#include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,6 +30,8 @@ struct sim_thread {
     void (*run)(void *ctx);
     void *ctx;
     ucontext_t context;
+    jmp_buf resumption;
+    bool has_run;
     void *stack;
     size_t stack_bytes;
     uint8_t *locals;
@@ -291,6 +294,26 @@ static void finish_switch(void *fake_stack)
     }
 }
 
+/* With _FORTIFY_SOURCE, the name _longjmp stands for a function that refuses to change the stack. */
+_Noreturn void sim_jump(jmp_buf target, int value) __asm__("_longjmp");
+
+/* swapcontext makes a system call for the signal mask, but AddressSanitizer follows nothing else. */
+static void exchange(struct sim_thread *from, struct sim_thread *to)
+{
+#ifdef __SANITIZE_ADDRESS__
+    (void)swapcontext(&from->context, &to->context);
+#else
+    from->has_run = true;
+    if (_setjmp(from->resumption) != 0) {
+        return;
+    }
+    if (to->has_run) {
+        sim_jump(to->resumption, 1);
+    }
+    (void)setcontext(&to->context);
+#endif
+}
+
 static void switch_thread(void)
 {
     const int errnum = errno;
@@ -308,7 +331,7 @@ static void switch_thread(void)
 #ifdef __SANITIZE_ADDRESS__
         __sanitizer_start_switch_fiber(from->has_ended ? NULL : &fake_stack, to->stack, to->stack_bytes);
 #endif
-        (void)swapcontext(&from->context, &to->context);
+        exchange(from, to);
         finish_switch(fake_stack);
     }
     errno = errnum;

@@ -2,6 +2,8 @@
 /* Lowers the product's thresholds. Times stay, because the proofs depend on them. */
 #include "simulation/world/limits.h"
 
+#include <openssl/evp.h>
+
 #include "mailbox/mailbox-private.h"
 #include "simulation/kernel/kernel-private.h"
 #include "simulation/world/plan.h"
@@ -36,6 +38,14 @@ WRAP(int, ph_deleter_start, struct ph_mailboxes *mailboxes, unsigned messages_pe
 {
     return REAL(ph_deleter_start)(mailboxes, sim_threshold(messages_per_second),
                                   threshold != 0 ? threshold * BACKLOG_DELETIONS : backlog_max, err);
+}
+
+/* The least number of iterations that a configuration allows would take half of a run's time. */
+WRAP(int, PKCS5_PBKDF2_HMAC, const char *password, int password_len, const unsigned char *salt, int salt_len,
+     int iterations, const EVP_MD *digest, int key_len, unsigned char *out_key)
+{
+    (void)iterations;
+    return REAL(PKCS5_PBKDF2_HMAC)(password, password_len, salt, salt_len, 1, digest, key_len, out_key);
 }
 
 static const struct sim_option options[] = {
