@@ -18,6 +18,7 @@
 #include "account/state_rows.h"
 #include "base/local.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 struct key {
     int state;
@@ -33,6 +34,7 @@ struct ph_account_states {
     atomic_uint_fast64_t mark;
     atomic_uint_fast64_t marks[UINT8_MAX + 1]; /* by state */
     atomic_uint_fast64_t fresh_until_us;       /* monotonic */
+    atomic_uint_fast64_t awaited_until_us;     /* monotonic; 0: nobody has waited since they were fresh */
     struct ph_change_feed *feed;               /* NULL: no other process has the store */
     pthread_mutex_t update_lock; /* of the rest; orders each statement with its effect on `items` */
     uint64_t epoch;
@@ -377,12 +379,30 @@ static int mark_fresh(struct ph_account_states *states, uint64_t begun_us, int r
     if (result == PH_OK) {
         atomic_store(&states->fresh_until_us, begun_us + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000)));
     }
+    if (ph_account_states_are_fresh(states)) {
+        atomic_store(&states->awaited_until_us, 0);
+    }
     return result;
 }
 
 bool ph_account_states_are_fresh(struct ph_account_states *states)
 {
     return ph_mono_us(states->clock) < atomic_load(&states->fresh_until_us);
+}
+
+void ph_account_states_await_fresh(struct ph_account_states *states)
+{
+    enum { PAUSE_MS = 10 };
+    while (states->feed != NULL && !ph_account_states_are_fresh(states)) {
+        const uint64_t now_us = ph_mono_us(&ph_clock_system);
+        uint_fast64_t until_us = 0;
+        if (!atomic_compare_exchange_strong(&states->awaited_until_us, &until_us,
+                                            now_us + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000))) &&
+            until_us <= now_us) {
+            return;
+        }
+        ph_sleep_ms(PAUSE_MS);
+    }
 }
 
 int ph_account_states_load(struct ph_account_states *states, struct ph_error *err)

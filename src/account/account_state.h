@@ -31,6 +31,8 @@ bool ph_account_states_need_confirming(struct ph_account_states *states);
 uint64_t ph_account_states_confirmed_us(struct ph_account_states *states);
 /* Reports whether a successful poll or load began within the last PH_ACCOUNT_FRESH_MS. */
 bool ph_account_states_are_fresh(struct ph_account_states *states);
+/* Waits for the next poll if the states are not fresh, as after a freeze. Gives up PH_ACCOUNT_FRESH_MS after the first call that found so. */
+void ph_account_states_await_fresh(struct ph_account_states *states);
 
 /* Sets the function that is called after any node has set or cleared a state. It must not change a state. NULL removes it, and
  * waits for a call in progress. */

@@ -7,12 +7,6 @@
 #include "base/clock.h"
 #include "base/local.h"
 
-struct ph_guarded_name {
-    struct ph_bytes name;
-    struct ph_bytes holders; /* the state PH_ACCOUNT_HOLDERS at the start */
-    struct ph_guarded_name *next;
-};
-
 static _Thread_local struct ph_name_guard *innermost;
 
 /* Reads STATE from the store or from memory. *OUT_VALUE is empty if it is not set. */
@@ -30,6 +24,19 @@ static int get_state(const struct ph_name_guard *guard, bool asks_store, enum ph
                          out_value, err);
 }
 
+static int refuse(struct ph_bytes name, struct ph_error *err)
+{
+    return ph_fail(
+        err, PH_EUNKNOWN_OUTCOME,
+        "%.*s was added, renamed or removed during the command: check the account, and repeat the command",
+        (int)ph_bytes_first(name, 150).len, (const char *)name.ptr);
+}
+
+static bool has_changed_hands(const struct ph_name_guard *guard, const struct ph_guarded_name *one)
+{
+    return ph_account_state_is_newer(guard->accounts->states, PH_ACCOUNT_HOLDERS, one->name, one->mark);
+}
+
 /* The caller may hold the lock of the account states, so this does not poll them. */
 static int check_names(struct ph_name_guard *guard, struct ph_error *err)
 {
@@ -41,14 +48,13 @@ static int check_names(struct ph_name_guard *guard, struct ph_error *err)
     PH_LOCAL_ARENA(arena);
     for (const struct ph_guarded_name *one = guard->names; one != NULL; one = one->next) {
         struct ph_bytes holders;
+        struct ph_bytes known;
         struct ph_bytes moving;
         PH_TRY(get_state(guard, asks_store, PH_ACCOUNT_MOVING_TO, one->name, &arena, &moving, err));
         PH_TRY(get_state(guard, asks_store, PH_ACCOUNT_HOLDERS, one->name, &arena, &holders, err));
-        if (moving.len > 0 || !ph_bytes_eq(holders, one->holders)) {
-            return ph_fail(
-                err, PH_EUNKNOWN_OUTCOME,
-                "%.150s was added, renamed or removed during the command: check the account, and repeat the command",
-                ph_arena_strdup(&arena, one->name));
+        PH_TRY(get_state(guard, false, PH_ACCOUNT_HOLDERS, one->name, &arena, &known, err));
+        if (moving.len > 0 || !ph_bytes_eq(holders, known) || has_changed_hands(guard, one)) {
+            return refuse(one->name, err);
         }
     }
     guard->checked_until_us = asks_store ? now_us + (PH_ACCOUNT_POLL_MS * UINT64_C(1000)) : 0;
@@ -74,6 +80,18 @@ void ph_name_guard_begin(struct ph_name_guard *guard, struct ph_accounts *accoun
     ph_db_set_write_guard(&guard->base);
 }
 
+int ph_name_guard_begin_session(struct ph_name_guard *guard, struct ph_accounts *accounts,
+                                struct ph_bytes user, uint64_t mark, struct ph_error *err)
+{
+    ph_name_guard_begin(guard, accounts, NULL);
+    if (ph_db_traits(accounts->db)->is_local) {
+        return PH_OK;
+    }
+    guard->user = (struct ph_guarded_name){user, mark};
+    guard->names = &guard->user;
+    return has_changed_hands(guard, &guard->user) ? refuse(user, err) : PH_OK;
+}
+
 /* A rename waits for every server's next poll, but a removal does not. So this asks the store for one. */
 int ph_name_guard_add(struct ph_name_guard *guard, struct ph_bytes name, struct ph_error *err)
 {
@@ -86,18 +104,22 @@ int ph_name_guard_add(struct ph_name_guard *guard, struct ph_bytes name, struct 
     PH_TRY(removing.len == 0 && ph_account_states_are_fresh(states) ? PH_OK
                                                                     : ph_account_states_poll(states, err));
     struct ph_guarded_name *one = ph_arena_zalloc(guard->arena, sizeof *one);
-    *one = (struct ph_guarded_name){.name = name, .next = guard->names};
-    PH_TRY(get_state(guard, false, PH_ACCOUNT_HOLDERS, name, guard->arena, &one->holders, err));
+    *one = (struct ph_guarded_name){name, ph_account_states_mark(states), guard->names};
     PH_TRY(ph_account_check_settled(guard->accounts, name, err));
     guard->names = one;
     return PH_OK;
 }
 
+void ph_name_guard_drop(struct ph_name_guard *guard)
+{
+    innermost = guard->outer;
+    ph_db_set_write_guard(innermost == NULL ? NULL : &innermost->base);
+}
+
 int ph_name_guard_end(struct ph_name_guard *guard, int result, struct ph_error *err)
 {
     const bool is_refused = result == PH_OK ? !allows(&guard->base) : guard->result != PH_OK;
-    innermost = guard->outer;
-    ph_db_set_write_guard(innermost == NULL ? NULL : &innermost->base);
+    ph_name_guard_drop(guard);
     return is_refused ? ph_fail(err, PH_EUNKNOWN_OUTCOME, "%s", guard->refusal.text) : result;
 }
 

@@ -57,6 +57,7 @@ struct ph_jmap_request {
     struct ph_bytes owner; /* of the account at hand: jmap/core/accounts.h */
     const char *account;   /* its id */
     struct ph_jmap_credentials credentials;
+    uint64_t login_mark; /* of the account states, before the credentials were checked */
     struct ph_arena arena;
     unsigned capabilities;
     json_t *responses;

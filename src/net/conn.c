@@ -378,6 +378,26 @@ static bool is_cut_off(struct ph_conn *conn, uint32_t events)
            request != 0 && request != 1 + PH_CLOSE_TIMEOUT;
 }
 
+/* Returns the watch that has begun, or NULL. */
+static const struct ph_user_watch *begin_watch(struct ph_conn *conn)
+{
+    const struct ph_user_watch *watch = atomic_load(&conn->listener->pool->user_watch);
+    if (watch == NULL || ph_conn_is_outgoing(conn) || conn->listener->options.service->is_for_operators) {
+        return NULL;
+    }
+    if (conn->next_action == PH_NEXT_INPUT && atomic_load(&conn->close_request) == 0) {
+        watch->prepare(watch->ctx);
+    }
+    conn->user_mark = conn->user_mark != 0 ? conn->user_mark : watch->mark(watch->ctx) + 1;
+    if (conn->user == NULL) {
+        return NULL;
+    }
+    if (!watch->begin(watch->ctx, conn->user, conn->user_mark - 1)) {
+        ph_conn_ask_close(conn, PH_CLOSE_OPERATOR);
+    }
+    return watch;
+}
+
 void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events)
 {
     take_over(conn, worker, events);
@@ -388,13 +408,18 @@ void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events
     uint64_t bytes_before = conn->bytes_in + conn->bytes_out;
     uint64_t began_ms = ph_mono_ms(&ph_clock_system);
     for (unsigned turns = 0;; turns++) {
+        const struct ph_user_watch *watch = begin_watch(conn);
         obey_close_request(conn);
         if (ph_conn_is_outgoing(conn)) {
             ph_client_check_interruption(conn);
         }
         enum ph_turn turn = write_what_was_left(conn);
-        if (turn == PH_TURN_GO_ON) {
-            turn = ph_conn_turn(conn);
+        const bool has_turn = turn == PH_TURN_GO_ON;
+        turn = has_turn ? ph_conn_turn(conn) : turn;
+        if (watch != NULL) {
+            watch->end(watch->ctx);
+        }
+        if (has_turn) {
             if (turn == PH_TURN_GO_ON && is_greedy(conn, turns, bytes_before, began_ms)) {
                 turn = PH_TURN_YIELD; /* we come back at once if nobody else waits */
             }

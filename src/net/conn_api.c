@@ -58,6 +58,7 @@ void ph_conn_set_user(struct ph_conn *conn, const char *user)
     pthread_mutex_lock(&pool->list_lock);
     conn->user = user;
     if (user == NULL) {
+        conn->user_mark = 0;
         ph_registry_release_user(pool, conn);
     }
     pthread_mutex_unlock(&pool->list_lock);

@@ -147,6 +147,11 @@ unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, const char
     return count;
 }
 
+void ph_pool_watch_users(struct ph_pool *pool, const struct ph_user_watch *watch)
+{
+    atomic_store(&pool->user_watch, watch);
+}
+
 /* ---- The drain ---- */
 
 void ph_pool_drain(struct ph_pool *pool, unsigned delay_ms, unsigned timeout_ms)

@@ -156,8 +156,9 @@ struct ph_conn {
     struct ph_address peer;
     struct ph_address local;
     char *peer_text;
-    const char *user; /* the session's text, set under the list lock; NULL: nobody */
-    char *credential; /* of the last login, set under the list lock; NULL: the password, or none */
+    const char *user;   /* the session's text, set under the list lock; NULL: nobody */
+    uint64_t user_mark; /* one more than the watch's mark before the login; 0: not taken yet */
+    char *credential;   /* of the last login, set under the list lock; NULL: the password, or none */
     struct ph_user_count *user_count; /* under the list lock; NULL: not counted for a user */
     _Alignas(max_align_t) uint8_t session[];
 };
@@ -176,6 +177,7 @@ static inline ph_metrics_slot *ph_conn_slots(const struct ph_conn *conn)
 struct ph_pool {
     struct ph_pool_options options;
     const struct ph_networks *_Atomic trusted_networks; /* may be NULL */
+    const struct ph_user_watch *_Atomic user_watch;     /* may be NULL */
     struct ph_metrics *metrics;
     struct ph_scheduler *scheduler;
     int wake_fd; /* eventfd: wakes the housekeeper */

@@ -89,6 +89,21 @@ int ph_pool_run(struct ph_pool *pool, struct ph_error *err) PH_MUST_USE;
 /* Closes the listeners, lets each session finish its command, says goodbye. Safe from any thread, repeatedly. */
 void ph_pool_stop(struct ph_pool *pool);
 
+/* Keeps each session with the account that it has logged in to. The functions run on the worker that has the connection. */
+struct ph_user_watch {
+    /* Precedes each turn that may start a command, also before the login. It may block briefly. */
+    void (*prepare)(void *ctx);
+    /* Returns a number that `begin` gets back once the connection has a user. */
+    uint64_t (*mark)(void *ctx);
+    /* Precedes each turn of a session with a user. Returns false to end the session. */
+    bool (*begin)(void *ctx, const char *user, uint64_t mark);
+    void (*end)(void *ctx);
+    void *ctx;
+};
+
+/* WATCH is borrowed until it is replaced by NULL, which requires that no session is left. */
+void ph_pool_watch_users(struct ph_pool *pool, const struct ph_user_watch *watch);
+
 /* ---- For who has to be alone for a while; any thread but a worker ---- */
 
 /* While it is held the pool accepts nobody: who connects waits in the kernel's queue. */

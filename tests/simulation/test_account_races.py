@@ -70,6 +70,18 @@ def test_a_frozen_command_does_not_change_the_next_holder(simulator):
     assert run.violations == []
 
 
+@pytest.mark.extended
+@pytest.mark.parametrize("request_", ["create-folder {} imap Lists", "create-folder {} jmap Lists", "upload-redirecting-script {}",
+                                      "jmap-vacation {}", "read {} jmap"])  # fmt: skip
+def test_a_frozen_session_does_not_reach_the_next_holder(simulator, request_):
+    """The server thaws after the name was reused, with the request half done or still in its socket."""
+    text = "site profile=deferred servers=2 nodes=1 delay_ms=1 schedule=2\n"
+    for user, offset in zip(NEW_NAMES, (0.001, 0.002, 0), strict=True):
+        text += (f"+6 b read {user} imap\n+1 b {request_.format(user)}\n+{offset} b pause 15\n+0 a remove-user {user}\n"
+                 f"+6 a add-user {user}\n+4 a deliver {user}\n+12 b deliver {user}\n")
+    assert simulator.run(Plan.parse(text)).violations == []
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize(("race", "offset"), [(race, offset) for race, (_, offsets) in RACES.items() for offset in offsets])

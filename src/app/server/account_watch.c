@@ -8,9 +8,11 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "account/address.h"
 #include "account/domain_settings.h"
 #include "account/identity.h"
 #include "account/listing.h"
+#include "account/name_guard.h"
 #include "account/subject.h"
 #include "account/user_move.h"
 #include "admin/account/interrupted.h"
@@ -37,6 +39,7 @@ struct ph_account_watch {
     const struct ph_admin *admin;
     struct ph_account_states *states;
     struct ph_support_watch *support;
+    struct ph_user_watch users;
     bool polls;
     bool is_failing;
     struct ph_periodic *job;
@@ -244,8 +247,44 @@ static int tick(void *ctx, struct ph_error *err)
     return watch->polls ? poll_store(watch, err) : PH_OK;
 }
 
+/* ---- Sessions ---- */
+
+/* Of the calling worker's turn. The name is a copy, because the turn may end the login. */
+static _Thread_local struct {
+    struct ph_name_guard guard;
+    char user[PH_ADDRESS_MAX + 1];
+} session;
+
+static void prepare_turn(void *ctx)
+{
+    const struct ph_account_watch *watch = ctx;
+    ph_account_states_await_fresh(watch->states);
+}
+
+static uint64_t take_mark(void *ctx)
+{
+    const struct ph_account_watch *watch = ctx;
+    return ph_account_states_mark(watch->states);
+}
+
+static bool begin_turn(void *ctx, const char *user, uint64_t mark)
+{
+    const struct ph_account_watch *watch = ctx;
+    const struct ph_bytes name = ph_bytes_first(ph_bytes_str(user), sizeof session.user);
+    return ph_name_guard_begin_session(&session.guard, watch->admin->accounts,
+                                       ph_bytes_of(memcpy(session.user, name.ptr, name.len), name.len), mark,
+                                       NULL) == PH_OK;
+}
+
+static void end_turn(void *ctx)
+{
+    (void)ctx;
+    ph_name_guard_drop(&session.guard);
+}
+
 static void release(struct ph_account_watch *watch)
 {
+    ph_pool_watch_users(watch->admin->pool, NULL);
     ph_periodic_join(watch->job);
     ph_periodic_free(&watch->confirmer);
     ph_periodic_free(&watch->completer);
@@ -280,6 +319,8 @@ int ph_account_watch_new(const struct ph_admin *admin, struct ph_account_watch *
     watch->completer = ph_periodic_new(&(struct ph_periodic_options){
         .name = "account-resume", .run = complete, .ctx = watch, .log = admin->log});
     ph_account_states_observe(watch->states, observe, watch);
+    watch->users = (struct ph_user_watch){prepare_turn, take_mark, begin_turn, end_turn, watch};
+    ph_pool_watch_users(admin->pool, watch->polls ? &watch->users : NULL);
     int result = ph_periodic_start(watch->job, err);
     result = result == PH_OK && watch->polls ? ph_periodic_start(watch->confirmer, err) : result;
     result = result == PH_OK && watch->polls ? ph_periodic_start(watch->completer, err) : result;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "account/account_state.h"
 #include "auth/delegated.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -287,7 +288,9 @@ void ph_jmap_answer(void *ctx, const struct ph_http_request *request, struct ph_
     const struct ph_jmap *jmap = ctx;
     struct ph_jmap_request jmap_request = {.jmap = jmap,
                                            .by = {.protocol = "jmap", .peer = &request->peer},
-                                           .credentials = ph_jmap_credentials_of(request)};
+                                           .credentials = ph_jmap_credentials_of(request),
+                                           .login_mark =
+                                               ph_account_states_mark(ph_accounts_states(jmap->accounts))};
     enum ph_jmap_endpoint endpoint = find_endpoint(request, response);
     ph_arena_init(&jmap_request.arena, 16U << 10);
     /* Once more: the password may have been changed while the content came in. */

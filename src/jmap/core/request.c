@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "account/name_guard.h"
 #include "base/mem.h"
 #include "jmap/core/accounts.h"
 #include "jmap/core/budget.h"
@@ -232,6 +233,16 @@ static int run_method(struct ph_jmap_call *call, const char *name)
     return result == PH_OK ? method->run(call) : result;
 }
 
+/* Nothing is written or returned once the user's name has changed hands. */
+static int run_guarded(struct ph_jmap_call *call, const char *name)
+{
+    const struct ph_jmap_request *request = call->request;
+    struct ph_name_guard guard;
+    const int result = ph_name_guard_begin_session(&guard, request->jmap->accounts, request->access.user,
+                                                   request->login_mark, call->err);
+    return ph_name_guard_end(&guard, result == PH_OK ? run_method(call, name) : result, call->err);
+}
+
 static void run_call(struct ph_jmap_request *request, const char *name, json_t *arguments, json_t *id)
 {
     struct ph_error err = {0};
@@ -250,7 +261,7 @@ static void run_call(struct ph_jmap_request *request, const char *name, json_t *
         call.answer = json_incref(call.arguments);
     } else if (result == PH_OK) {
         call.answer = json_object();
-        result = run_method(&call, name);
+        result = run_guarded(&call, name);
     }
     if (result == PH_OK) {
         result = ph_jmap_spend(&call, call.answer);

@@ -19,6 +19,7 @@ struct talk {
     struct ph_arena arena; /* as long as the socket */
     struct ph_bytes user;
     struct ph_jmap_credentials credentials;
+    uint64_t login_mark;
     char *authorization;
     const char *credential;
     struct ph_jmap_watch *watch; /* NULL: nothing is pushed */
@@ -73,7 +74,8 @@ static void run(struct talk *talk, struct ph_bytes text, struct ph_http_response
     struct ph_jmap_request request = {
         .jmap = jmap,
         .by = {.protocol = "jmap", .peer = &talk->credentials.peer, .credential = talk->credential},
-        .credentials = talk->credentials};
+        .credentials = talk->credentials,
+        .login_mark = talk->login_mark};
     struct ph_spool content;
     struct ph_error err = {0};
     ph_arena_init(&request.arena, 16U << 10);
@@ -279,6 +281,7 @@ void ph_jmap_open_socket(struct ph_jmap_request *request, const struct ph_http_r
     talk->jmap = request->jmap;
     ph_arena_init(&talk->arena, 0);
     talk->user = ph_arena_bytes(&talk->arena, request->access.user);
+    talk->login_mark = request->login_mark;
     talk->credential = ph_arena_strdup(&talk->arena, ph_bytes_str(request->by.credential));
     talk->credentials = ph_jmap_credentials_of(http);
     talk->authorization = ph_strdup(talk->credentials.authorization);

@@ -5,6 +5,7 @@
  */
 #include <sodium.h>
 
+#include "account/account_state.h"
 #include "account/last_login.h"
 #include "auth/access.h"
 #include "auth/conn_login.h"
@@ -230,6 +231,7 @@ int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentia
 {
     struct ph_jmap_authorization said;
     *out_user = PH_BYTES("");
+    ph_account_states_await_fresh(ph_accounts_states(jmap->accounts));
     int result = ph_jmap_authorization_parse(given->authorization, &said, err);
     if (result != PH_OK) {
         return result;
