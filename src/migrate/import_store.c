@@ -593,10 +593,10 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     const bool was_bulk = ph_db_set_bulk(true);
     ph_summary_init(&p.summary);
     int result = read_batch(&p, err);
-    if (result == PH_OK) {
-        result = open_mailbox(&p, err);
-    }
+    const bool was_everywhere = ph_db_set_everywhere(into->looks_everywhere);
+    result = result == PH_OK ? open_mailbox(&p, err) : result;
     result = result == PH_OK ? look_all(&p, err) : result;
+    (void)ph_db_set_everywhere(was_everywhere);
     if (result == PH_OK && !into->is_dry && !into->only_looks && into->candidate_count > 0) {
         result = find_uploaded(&p, err);
     }

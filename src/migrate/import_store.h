@@ -28,6 +28,7 @@ struct ph_import_into {
     bool wants_verify;      /* read back what is in the store and compare digests */
     const struct ph_by *by; /* for the history; NULL: the server */
     bool only_looks;        /* a batch without octets: which messages are new? None is added */
+    bool looks_everywhere;  /* for the mailbox and for earlier imports, in every datacenter */
     /* Also add messages that were exported from this account and still exist (import_existing.h). */
     bool adds_copies;
     struct ph_import_candidate *candidates; /* see import_match.h; their is_matched is set */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Claims on names, for the rare commands that add, rename, remove or restore a user (docs/internals/cassandra.md#claims-on-names).
+ * Claims on names, for the rare commands that add, rename, remove or restore a user, and for each batch of an import that keeps UIDs
+ * (docs/internals/cassandra.md#claims-on-names).
  * A command writes its row and then reads those of others, in every datacenter. It needs no conditional write.
  *
  * While a claim is held, its thread knows the latest state of the names, and its plans fail once the claim has lapsed. A claim that

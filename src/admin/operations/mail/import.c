@@ -24,6 +24,7 @@
 #include "admin/operations/functions.h"
 #include "admin/operations/mail/import_setting.h"
 #include "auth/password/user_import.h"
+#include "base/local.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/tree/defaults.h"
@@ -84,6 +85,34 @@ static int send_candidate(void *ctx, const struct ph_import_candidate *candidate
                                      "octets", (json_int_t)candidate->octets));
 }
 
+/* A message that keeps its UID has that as the key of its row, so two imports into one mailbox would overwrite each other's rows. In a
+ * cluster, their operations therefore take turns, and each looks at what the others have written in any datacenter. */
+static int take_turn(struct ph_operation *op, struct ph_import_into *into, struct ph_name_claim **out_claim)
+{
+    *out_claim = NULL;
+    if (into->uid_validity == 0 || into->is_dry || into->only_looks) {
+        return PH_OK;
+    }
+    PH_TRY(ph_name_claim_take(op->admin, &into->user, 1, PH_CLAIM_OR_LOCALLY, out_claim, op->err));
+    into->looks_everywhere = *out_claim != NULL && !ph_name_claim_is_local(*out_claim);
+    return PH_OK;
+}
+
+static int adopt(struct ph_operation *op, struct ph_import_into *into, uint64_t uid_next,
+                 struct ph_adoption *out_adoption)
+{
+    struct ph_name_claim *claim;
+    PH_TRY(take_turn(op, into, &claim));
+    const unsigned flags =
+        (into->is_dry ? PH_ADOPT_DRY : 0U) | (is_set(op, "restores") ? PH_ADOPT_RESTORE : 0U);
+    const bool was_everywhere = ph_db_set_everywhere(into->looks_everywhere);
+    const int result =
+        ph_mailbox_adopt(op->admin->mailboxes, &administrator, into->user, into->mailbox, into->uid_validity,
+                         uid_next, flags, &op->arena, out_adoption, op->err);
+    (void)ph_db_set_everywhere(was_everywhere);
+    return ph_name_claim_release(&claim, result);
+}
+
 int ph_op_import_begin(struct ph_operation *op)
 {
     struct ph_import_into into = {0};
@@ -97,11 +126,7 @@ int ph_op_import_begin(struct ph_operation *op)
         result = check_names(op, &into);
     }
     if (result == PH_OK) {
-        result = ph_mailbox_adopt(op->admin->mailboxes, &administrator, into.user, into.mailbox,
-                                  into.uid_validity, (uint64_t)uid_next,
-                                  (into.is_dry ? PH_ADOPT_DRY : 0U) |
-                                      (is_set(op, "restores") ? PH_ADOPT_RESTORE : 0U),
-                                  &op->arena, &adoption, op->err);
+        result = adopt(op, &into, (uint64_t)uid_next, &adoption);
     }
     const unsigned use =
         ph_use_find(ph_bytes_str(json_string_value(json_object_get(op->request->arguments, "use"))));
@@ -216,8 +241,11 @@ static int run_batch(struct ph_operation *op, bool only_looks)
     }
     into.only_looks = only_looks;
     into.by = op->request->by;
+    struct ph_name_claim *claim;
+    PH_TRY(take_turn(op, &into, &claim));
     struct tally tally = {.trouble = json_array(), .missing = json_array()};
-    result = ph_import_put(&store, &into, op->request->content, &op->arena, note, &tally, op->err);
+    result = ph_name_claim_release(
+        &claim, ph_import_put(&store, &into, op->request->content, &op->arena, note, &tally, op->err));
     if (result != PH_OK) {
         json_decref(tally.trouble);
         json_decref(tally.missing);
