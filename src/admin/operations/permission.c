@@ -47,7 +47,15 @@ static int check_destination(const struct ph_admin *admin, const struct ph_admin
         json_is_string(value) && ph_bytes_find(text, 0) == text.len &&
         (domain.len == text.len || (ph_domain_canonical(domain, &arena, &canonical, NULL) == PH_OK &&
                                     domain.ptr[domain.len - 1] != '.'));
-    return is_plain && !ph_grant_is_foreign(request->grant, admin->accounts, text)
+    struct ph_error cause = {0};
+    const int found = !is_plain ? PH_OK
+                      : ph_grant_covers_text(request->grant, text)
+                          ? PH_ENOTFOUND
+                          : ph_domain_check(admin->accounts, domain, &cause);
+    if (found == PH_EUNAVAILABLE) {
+        return ph_fail(err, found, "%s", cause.text);
+    }
+    return found == PH_ENOTFOUND
                ? PH_OK
                : ph_fail(err, PH_EDENIED, "%s: \"%s\" must be in one of your domains, or outside this site",
                          request->operation, key);
