@@ -203,7 +203,7 @@ static int list_rows(struct settling *s, struct ph_error *err)
     return PH_OK;
 }
 
-/* Two datacenters can each copy a message into a mailbox. Deleting one copy then removes the maildrop row that both share.
+/* Two datacenters can each copy a message into a mailbox. Deleting one copy then removes the maildrop row and index entry of both.
  * An expunge removes its listings atomically, so a row that every datacenter still lists afterwards is the other copy. */
 static int restore_maildrop(struct settling *s, struct ph_error *err)
 {
@@ -223,6 +223,7 @@ static int restore_maildrop(struct settling *s, struct ph_error *err)
             !found.is_unlisted[i]) {
             ph_store_pop3_metadata_add_at(&plan, &row->mailbox_id, &row->message_id, row->full_content_octets,
                                           plan.time_us);
+            ph_email_index_add(s->mailboxes, &plan, row);
             plan_late_row(s->mailboxes, row, &plan);
         }
     }

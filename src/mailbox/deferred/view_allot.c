@@ -262,9 +262,25 @@ static int load_all(struct looking *looking, struct ph_error *err)
 
 /* ---- What batches changed ---- */
 
+/* A row that was deleted by hand and then repaired gets a new UID, while the list may still have it under the old one. */
+static void drop_renumbered(struct looking *looking, const struct ph_allotment_batch *batch)
+{
+    const uint32_t listed = ph_view_list_count(looking->list);
+    const uint64_t last_key = listed == 0 ? 0 : ph_view_list_at(looking->list, listed - 1)->key;
+    struct ph_allotted *old = ph_arena_alloc(&looking->arena, (batch->count + 1) * sizeof *old);
+    size_t count = 0;
+    for (size_t i = 0; i < batch->count && batch->list[i].key <= last_key; i++) {
+        if (batch->list[i].is_new) {
+            old[count++] = (struct ph_allotted){.key = batch->list[i].key};
+        }
+    }
+    take_away(looking, old, count);
+}
+
 static void apply_batch(struct looking *looking, const struct ph_allotment_batch *batch,
                         const struct ph_allot_rows *rows)
 {
+    drop_renumbered(looking, batch);
     struct ph_allotted *gone = ph_arena_alloc(&looking->arena, (batch->count + 1) * sizeof *gone);
     size_t gone_count = 0;
     looking->snapshot.changes += batch->count;

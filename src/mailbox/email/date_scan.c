@@ -18,7 +18,7 @@
 #include "mailbox/email/email_index-private.h"
 #include "mailbox/mailbox-private.h"
 
-enum { READ_MIN = 8, READ_MAX = 4000, PURGE_MIN = 100, PURGES_MAX = 8, SETTLED_SECONDS = 120 };
+enum { READ_MIN = 8, READ_MAX = 4000, PURGES_MAX = 8, SETTLED_SECONDS = 120 };
 
 /* An index row costs far less than a round trip, so the first read of a remote store takes up to this many pages' worth of rows:
  * from all mailboxes together, and from one. The surplus covers removal markers and collapsed threads. */
@@ -96,7 +96,7 @@ const int64_t *ph_date_scan_dates(const struct ph_date_scan *scan)
 
 static void end_gap(struct ph_date_scan *scan, struct gap *gap)
 {
-    if (gap->settled >= PURGE_MIN && scan->purges < PURGES_MAX) {
+    if (gap->settled >= PH_INDEX_PURGE_MIN && scan->purges < PURGES_MAX) {
         const bool is_reversed = scan->order.is_descending;
         struct ph_background *purge = ph_background_new(scan->mailboxes->log, PH_LOG_DEBUG, "email-index");
         ph_store_email_index_purge(&purge->plan, is_reversed ? &gap->last : &gap->first,

@@ -30,6 +30,8 @@ int ph_email_index_open(struct ph_mailboxes *mailboxes, const struct ph_access *
                         const struct ph_mailbox *list, size_t count, bool *out_is_usable,
                         struct ph_error *err) PH_MUST_USE;
 
+enum { PH_INDEX_PURGE_MIN = 100 }; /* adjacent removal markers that a scan deletes */
+
 enum ph_index_access { PH_INDEX_UNUSABLE, PH_INDEX_USABLE, PH_INDEX_PENDING };
 
 /* The same for a caller that has a client waiting. On SQLite it builds only as much as takes a few milliseconds, and leaves the

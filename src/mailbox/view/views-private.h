@@ -10,6 +10,7 @@
 
 /* STATUS of a smaller mailbox always uses its view. */
 enum { PH_VIEW_SMALL_MESSAGES = 64 };
+enum { PH_VIEWS_IDLE_BYTES_MAX = 32 << 20 }; /* of the messages in views that nobody has open */
 
 /* An event that came while the view was read. */
 struct ph_view_missed {

@@ -13,9 +13,6 @@
 
 enum { BUCKETS = 4096 };
 
-/* Of views that nobody has open; the rest of a list is small beside its messages. */
-static const size_t IDLE_BYTES_MAX = 32U << 20;
-
 struct ph_views {
     const struct ph_mailbox_caps *caps;
     size_t state_bytes;
@@ -151,7 +148,7 @@ void ph_views_release(struct ph_views *views, struct ph_view *view)
                               ph_view_list_count(view->list) * sizeof(struct ph_view_message);
         link_idle(views, view);
         /* The last one stays however large it is: its user comes again. */
-        while (!is_kept || (views->idle_bytes > IDLE_BYTES_MAX && views->oldest != views->newest)) {
+        while (!is_kept || (views->idle_bytes > PH_VIEWS_IDLE_BYTES_MAX && views->oldest != views->newest)) {
             struct ph_view *victim = is_kept ? views->oldest : view;
             is_kept = true;
             unlink_idle(views, victim);

@@ -144,7 +144,7 @@ struct ph_db_read ph_store_pop3_late_read(const struct ph_uuid *mailbox_id, stru
 /* What is left up to the next floor. */
 struct left {
     struct ph_db_read reads[PH_POP3_FLOOR_READS];
-    struct ph_uuid ids[2 * PH_POP3_KEPT_MAX]; /* the last ones, in order; of too many, more than are kept */
+    struct ph_uuid ids[PH_POP3_LEFT_MAX]; /* the last ones, in order; of too many, more than are kept */
     size_t count;
     bool has_oldest;
     struct ph_uuid oldest; /* the first of the oldest range */
@@ -164,7 +164,7 @@ static int take_left(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
             left->oldest = id;
             return PH_OK;
         }
-        if (left->count == sizeof left->ids / sizeof id) {
+        if (left->count == 2 * (size_t)PH_POP3_KEPT_MAX) {
             left->count = PH_POP3_KEPT_MAX;
             memcpy(left->ids, left->ids + left->count, left->count * sizeof id);
         }

@@ -47,6 +47,7 @@ enum {
     PH_POP3_LATE_MS = 60 * 1000,
     PH_POP3_FLOOR_MS = 120 * 1000,
     PH_POP3_KEPT_MAX = 1000,
+    PH_POP3_LEFT_MAX = 2 * PH_POP3_KEPT_MAX, /* in memory while a watermark is raised */
     PH_POP3_FLOOR_READS = 3,
 };
 
