@@ -12,9 +12,9 @@ NOT_DRAWN = {
     "the simulated keyspace is not shared with James": "recompute-counters",
     "it is for SQLite and its mirrors": "mirror stop, mirror recover, check replace",
     "a command calls it while it reads or writes files; the simulator runs only commands that are one operation":
-        "import begin, import put, import sweep, import subscribe, import script, import setting, import user, user import, "
-        "alias import, account import, backup record, search delete, mailbox recover",
-    "only the admin API calls it": "mailbox subscribe-all, task forget",
+        "import begin, import put, import sweep, import subscribe, import script, import setting, import user, "
+        "alias import, backup record, search delete, mailbox recover",
+    "only the admin API calls it": "mailbox subscribe-all",
     "it needs a named administrator's session": "support grant, support revoke",
     "the model has no groups and no mailboxes without an owner": "poster add, poster remove, shared-mailbox create",
     "it is for a datacenter that never returns, and every fault here ends": "queue takeover",
@@ -39,8 +39,9 @@ STEPS = [
     *(f"set-and-unset ann {setting}" for setting in SETTINGS.split()),
     "set ann domain", "set-and-unset ann suspended-domain", "unset ann domain",
     *(f"maintain ann {chore}" for chore in CHORES.split()),
-    "add-user dan", "leave bob", "rename-user cat eve", "remove-user dan",
+    "import ann Lists", "add-user-by-import fay", "add-user dan", "leave bob", "rename-user cat eve", "remove-user dan",
     "create-token ann", "revoke-token ann", "rotate-key", "restart 1", "deliver ann", "retire-key", "rename-domain pat@old.example",
+    "forget-tasks",
 ]  # fmt: skip
 
 

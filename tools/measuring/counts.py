@@ -42,12 +42,20 @@ class Source:
     conditions: list[Condition]
 
 
+def end_of_call(text: bytes, end: int) -> int:
+    """A condition that ends in a call of a macro is reported without the macro's arguments."""
+    if not re.fullmatch(rb"\w\(", text[end - 1:end + 1]):
+        return end
+    depths = itertools.accumulate((byte == ord("(")) - (byte == ord(")")) for byte in text[end:])
+    return end + 1 + next(at for at, depth in enumerate(depths) if depth == 0)
+
+
 def read_conditions(path: str, text: bytes, branches: list[list[int]]) -> list[Condition]:
     """BRANCHES are those of `llvm-cov export`. A function in a header has one copy of them for each file that uses it."""
     starts = [0, *itertools.accumulate(map(len, text.splitlines(keepends=True)))]
     outcomes: dict[tuple[int, int, int], tuple[bool, bool]] = {}
     for line, column, end_line, end_column, true_count, false_count, *_ in branches:
-        key = (line, starts[line - 1] + column - 1, starts[end_line - 1] + end_column - 1)
+        key = (line, starts[line - 1] + column - 1, end_of_call(text, starts[end_line - 1] + end_column - 1))
         was_true, was_false = outcomes.get(key, (False, False))
         outcomes[key] = (was_true or true_count > 0, was_false or false_count > 0)
     conditions = []

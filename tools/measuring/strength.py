@@ -26,7 +26,8 @@ from measuring.cluster import WORK
 
 CANDIDATES_PER_CHANGE = 10
 CALM_STEPS, CALM_DELAY_MS = 30, 6000
-CALM_PLANS_PER_CHANGE = 6
+CALM_PLANS_PER_CHANGE = 4
+SCHEDULES = 5
 SEEDS_PER_CHANGE = 10**5
 MEMORY_BYTES = 6 << 30  # a changed loop may never end
 EVENT = re.compile(r" *[\d.]+ +(\w: .*?) \([\d.]+ s\)(.*)")
@@ -100,7 +101,7 @@ def record(witness: str | int) -> Any:
                 result["is_usable"] = passes(witness, env, 900)
             else:
                 plan = calm_plan(witness)
-                result["replies"] = sorted(replies(plan, env) & replies(plan.rescheduled(1), env))
+                result["replies"] = sorted(replies(plan, env))
                 result["is_usable"] = bool(result["replies"])
         return result | {"seconds": time.monotonic() - started}
 
@@ -108,15 +109,18 @@ def record(witness: str | int) -> Any:
 
 
 def find_evidence(number: int, records: list[dict[str, Any]]) -> dict[str, Any]:
-    """A reply counts if two schedules have it without the change, and neither has it with the change."""
+    """A reply counts if all SCHEDULES have it without the change, and none has it with the change."""
     reaching = sorted((one for one in records if one["is_usable"] and number in one["reached"]), key=lambda one: one["seconds"])
     for one in (one for one in reaching if "replies" not in one):
         if not passes(one["witness"], changed(number), 30 + 5 * one["seconds"]):
             return {"evidence": f"{one['witness']} fails"}
     for one in [one for one in reaching if "replies" in one][:CALM_PLANS_PER_CHANGE]:
         plan = calm_plan(one["witness"])
-        lost = set(one["replies"]) - replies(plan, changed(number))
-        if lost and (lost := lost - replies(plan.rescheduled(1), changed(number))):
+        lost = set(one["replies"])
+        for schedule in range(SCHEDULES):
+            lost = lost and lost - replies(plan.rescheduled(schedule), changed(number))
+            lost = lost and lost & replies(plan.rescheduled(schedule), {})
+        if lost:
             return {"evidence": f"the calm plan of seed {one['witness']} lacks `{min(lost)}`"}
     return {"evidence": None, "is_reached": bool(reaching)}
 
@@ -134,7 +138,7 @@ def children_seconds() -> float:
 
 
 def search(number: int, seconds: float) -> Any:
-    """A violation counts only if the same seed has none without the change. Each search has a process to itself."""
+    """A violation counts only if the same plan has none without the change, under all SCHEDULES. Each search has a process to itself."""
     state = load(f"searched-{number}") or {"runs": 0, "seconds": 0, "found": None}
     plain, faults = Simulator(cluster.SIMULATOR), known.faults()
     while not state["found"] and state["seconds"] < seconds:
@@ -142,7 +146,7 @@ def search(number: int, seconds: float) -> Any:
         plan, before = plain.draw(seed), children_seconds()
         found = known.unexplained(Simulator(cluster.SIMULATOR, changed(number)).run(plan), faults)
         state |= {"runs": state["runs"] + 1, "seconds": state["seconds"] + children_seconds() - before}
-        if found and known.unexplained(plain.run(plan), faults):
+        if found and any(known.unexplained(plain.run(plan.rescheduled(one)), faults) for one in range(SCHEDULES)):
             print(f"Seed {seed} fails without a change.", flush=True)
         elif found:
             state["found"] = f"seed {seed}: {found[0].kind}"

@@ -12,12 +12,17 @@ OUT_OF_REACH = {
     "they copy, back up or restore a store, which no plan does":
         "MIGRATE_ACME_STATES MIGRATE_ANNOTATIONS* MIGRATE_AUDIT_RECORDS MIGRATE_DIRECTORY_LINKS MIGRATE_DKIM_KEYS* MIGRATE_DOMAIN* "
         "MIGRATE_IMPORTED* MIGRATE_MAILBOXES_OF MIGRATE_PROCESSES MIGRATE_SECRETS MIGRATE_SUBMISSION* MIGRATE_SUBSCRIPTIONS* "
-        "MIGRATE_USER_*",
-    "only `posthouse schema` fills the account index": "ACCOUNT_INDEX_FILL_* MIGRATE_USERS MIGRATE_MAPPINGS",
+        "MIGRATE_USER_* MIGRATE_SECRET_PUT APP_PASSWORD_ALL",
+    "only `posthouse schema` fills the account index": "ACCOUNT_INDEX_FILL_* ACCOUNT_INDEX_COMPLETE ACCOUNT_INDEX_TOKENS MIGRATE_USERS MIGRATE_MAPPINGS",
     "ACME and LDAP are not simulated": "ACME_STATE_* DIRECTORY_LINK_*",
     "mail leaves through a relay, so no MTA-STS policy is fetched": "STS_POLICY_*",
-    "no plan imports mail": "IMPORTED_ABSENT IMPORTED_GET IMPORTED_INSERT IMPORTED_LIST IMPORTED_SET_FLAGS",
-    "no plan makes a DKIM key, because OpenSSL would make a different one in each run": "DKIM_KEY_PUT",
+    "no plan repeats an import": "IMPORTED_ABSENT IMPORTED_GET IMPORTED_LIST IMPORTED_SET_FLAGS",
+    "JMAP push needs a real HTTP connection": "PUSH_NOTICE_* CHANGE_LOG_ADDED",
+    "they are for the rows and tables of James or of an earlier release":
+        "METADATA_FILL_* METADATA_GET_* METADATA_PREVIEW_* EMAIL_INDEX_REMOVE_SEEN* EMAIL_INDEX_REMOVE_FROM_THREAD POP3_METADATA_LIST "
+        "USAGE_OF_MAILBOX POP3_METADATA_INSERT_UIDL POP3_METADATA_INSERT_BARE POP3_METADATA_ID_SHOWN POP3_METADATA_UIDL_SHOWN",
+    "only the SQLite backend asks for them": "MESSAGE_COUNTER_DELETE_LWT MODSEQ_DELETE_LWT IMAP_UID_DELETE_PRESENT",
+    "no plan makes a DKIM key, because OpenSSL would make a different one in each run": "DKIM_KEY_PUT DKIM_KEY_DELETE",
 }  # fmt: skip
 
 

@@ -6,6 +6,7 @@
 #ifndef SIM_CASSANDRA_CLUSTER_H
 #define SIM_CASSANDRA_CLUSTER_H
 
+#include "base/buf.h"
 #include "simulation/kernel/kernel.h"
 
 struct sim_cassandra {
@@ -66,5 +67,12 @@ bool sim_cassandra_replace_node(unsigned node);
 void sim_cassandra_raise_replication(const char *keyspace);
 /* Adds an empty datacenter to the cluster and to KEYSPACE. A repair stands for its rebuild. */
 void sim_cassandra_add_datacenter(const char *keyspace);
+
+/* ---- Looking into tables ---- */
+
+/* Deletes one of TABLE's rows of messages on all replicas, as an operator can. Returns false if it has none. */
+bool sim_cassandra_delete_row(const char *table, uint64_t choice);
+/* Reports whether TABLE has a live row that was last written before TIME, and describes it in OUT. */
+bool sim_cassandra_find_row_before(const char *table, int64_t time, struct ph_buf *out);
 
 #endif

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands on names, access and the routing of mail, with their effects on the model. */
+#include <sodium.h>
+
 #include "base/json.h"
 #include "simulation/world/plan.h"
 #include "simulation/world/tokens.h"
@@ -72,14 +74,21 @@ const struct sim_event *sim_token(const char *name, unsigned age)
 
 /* ---- Names ---- */
 
-static const struct sim_event *add_with(unsigned server, const char *name, const char *options)
+static struct sim_event *begin_addition(unsigned server, const char *command, const char *name,
+                                        const char *options)
 {
     struct sim_event *event =
-        begin(server, "user add", name, options,
+        begin(server, command, name, options,
               (struct sim_event){.adds_person = true, .secret = new_secret(), .key = "password"});
     sim_effect(event, SIM_HOLDER, name, 0);
     sim_effect(event, SIM_EXISTS, "", SIM_ON);
     sim_effect(event, SIM_PASSWORD, event->key, event->bit);
+    return event;
+}
+
+static const struct sim_event *add_with(unsigned server, const char *name, const char *options)
+{
+    struct sim_event *event = begin_addition(server, "user add", name, options);
     return finish(event, event->secret);
 }
 
@@ -139,6 +148,23 @@ static void add_user(const struct sim_step *step)
 static void add_user_by_force(const struct sim_step *step)
 {
     (void)add_with(step->server, step->words[0], step->server % 2 == 0 ? "--force" : "");
+}
+
+/* The first login replaces the foreign hash. An import of an existing user succeeds, and changes nothing. */
+static void import_user(const struct sim_step *step)
+{
+    const char *name = step->words[0];
+    struct sim_event *event = begin_addition(step->server, "user import", name, "");
+    uint8_t hash[crypto_hash_sha256_BYTES];
+    crypto_hash_sha256(hash, (const uint8_t *)event->secret, strlen(event->secret));
+    const char *line = sim_printf("[{\"line\": 1, \"user\": \"%s\", \"password\": \"{SHA256}%s\"}]",
+                                  sim_address(name), sim_base64(ph_bytes_of(hash, sizeof hash)));
+    const struct sim_answer answer = sim_admin(step->server, "user import users", line);
+    const json_t *entry = json_array_get(answer.items, 0);
+    const bool is_refused =
+        answer.outcome == SIM_DONE && !sim_starts(ph_json_text(entry, "outcome"), "added");
+    (void)sim_end(event, is_refused ? SIM_REFUSED : answer.outcome,
+                  is_refused ? json_dumps(answer.items, 0) : answer.error);
 }
 
 static void remove_user(const struct sim_step *step)
@@ -286,19 +312,22 @@ static void change_block(const struct sim_step *step)
     (void)finish(event, NULL);
 }
 
-enum script { NO_SCRIPT, FILING, REDIRECTING };
+const char *sim_script_effects(const struct sim_event *event, enum sim_script script)
+{
+    static const char *const scripts[] = {
+        [SIM_FILING] = "require [\"fileinto\", \"mailbox\"]; fileinto :create \"Lists\";",
+        [SIM_REDIRECTING] = "require \"copy\"; redirect :copy \"" THIEF "\";",
+    };
+    sim_effect(event, SIM_FILES, "", script == SIM_FILING ? SIM_ON : SIM_OFF);
+    sim_effect(event, SIM_REDIRECTS, "", script == SIM_REDIRECTING ? SIM_ON : SIM_OFF);
+    return scripts[script];
+}
 
 static void change_script(const struct sim_step *step)
 {
-    static const char *const scripts[] = {
-        [FILING] = "require [\"fileinto\", \"mailbox\"]; fileinto :create \"Lists\";",
-        [REDIRECTING] = "require \"copy\"; redirect :copy \"" THIEF "\";",
-    };
-    const enum script script = (enum script)step->action->variant;
-    struct sim_event *event = begin_step(step, script != NO_SCRIPT ? "main --activate" : "");
-    sim_effect(event, SIM_FILES, "", script == FILING ? SIM_ON : SIM_OFF);
-    sim_effect(event, SIM_REDIRECTS, "", script == REDIRECTING ? SIM_ON : SIM_OFF);
-    (void)finish(event, scripts[script]);
+    const enum sim_script script = (enum sim_script)step->action->variant;
+    struct sim_event *event = begin_step(step, script != SIM_NO_SCRIPT ? "main --activate" : "");
+    (void)finish(event, sim_script_effects(event, script));
 }
 
 /* The model does not follow what an inactive script does. */
@@ -313,6 +342,7 @@ static void change_stored_script(const struct sim_step *step)
 static const struct sim_action actions[] = {
     {"add-user", "w", SIM_NAMES, 8, add_user},
     {"add-user-by-force", "w", SIM_NAMES, 4, add_user_by_force},
+    {"add-user-by-import", "w", SIM_NAMES, 3, import_user},
     {"remove-user", "u", SIM_NAMES, 4, remove_user},
     {"rename-user", "uw", SIM_NAMES, 8, rename_user, .variant = true},
     {"rename-user-without-alias", "uw", SIM_NAMES, 5, rename_user},
@@ -337,11 +367,11 @@ static const struct sim_action actions[] = {
     {"stop-forward", "u", SIM_ROUTING, 4, change_forward, "alias remove", SIM_OFF},
     {"block", "u", SIM_ROUTING, 3, change_block, "sender block spam.example --user", SIM_ON},
     {"unblock", "u", SIM_ROUTING, 2, change_block, "sender remove spam.example --user", SIM_OFF},
-    {"redirecting-script", "u", SIM_ROUTING, 2, change_script, "sieve put", REDIRECTING},
-    {"deactivate-script", "u", SIM_ROUTING, 2, change_script, "sieve deactivate", NO_SCRIPT},
+    {"redirecting-script", "u", SIM_ROUTING, 2, change_script, "sieve put", SIM_REDIRECTING},
+    {"deactivate-script", "u", SIM_ROUTING, 2, change_script, "sieve deactivate", SIM_NO_SCRIPT},
     {"activate-script", "u", SIM_ROUTING, 1, change_stored_script, "sieve activate", SIM_ON},
     {"delete-script", "u", SIM_ROUTING, 1, change_stored_script, "sieve delete", SIM_OFF},
-    {"filing-script", "u", SIM_FOLDERS, 10, change_script, "sieve put", FILING},
+    {"filing-script", "u", SIM_FOLDERS, 10, change_script, "sieve put", SIM_FILING},
     {0},
 };
 

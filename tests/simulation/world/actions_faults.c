@@ -49,7 +49,12 @@ void sim_switch_fault(enum sim_fault fault, unsigned node, bool begins)
                                         : running[SIM_LAG][0] > 0    ? LAG
                                                                      : 0;
         break;
-    case SIM_TIMEOUTS: sim_cassandra.timeout_percent = is_on ? TIMEOUT_PERCENT : 0; break;
+    case SIM_TIMEOUTS:
+    case SIM_STALL:
+        sim_cassandra.timeout_percent = running[SIM_STALL][0] > 0      ? 100
+                                        : running[SIM_TIMEOUTS][0] > 0 ? TIMEOUT_PERCENT
+                                                                       : 0;
+        break;
     case SIM_NODE_DOWN: sim_cassandra_set_node(node, !is_on); break;
     case SIM_NODE_SLOW:
         sim_cassandra.slow_nodes = (sim_cassandra.slow_nodes & ~(1U << node)) | (unsigned)is_on << node;
@@ -70,6 +75,14 @@ void sim_run_fault(const struct sim_step *step)
     }
     sim_sleep(duration);
     sim_switch_fault(fault, node, false);
+}
+
+static void stall(const struct sim_step *step)
+{
+    sim_record_fault(step);
+    sim_switch_fault(SIM_STALL, 0, true);
+    sim_sleep(sim_number(step->words[0]) * SIM_MS);
+    sim_switch_fault(SIM_STALL, 0, false);
 }
 
 static void stop_server(const struct sim_step *step)
@@ -96,6 +109,7 @@ static const struct sim_action actions[] = {
     {"cut", "t", SIM_FAULTS, 10, sim_run_fault, .variant = SIM_CUT},
     {"lag", "s", SIM_FAULTS, 3, sim_run_fault, .variant = SIM_LAG},
     {"timeouts", "s", SIM_FAULTS, 3, sim_run_fault, .variant = SIM_TIMEOUTS},
+    {"stall", "K", SIM_FAULTS, 1, stall},
     {"kill-node", "sn", SIM_FAULTS, 3, sim_run_fault, .variant = SIM_NODE_DOWN},
     {"kill", "s", SIM_FAULTS, 4, stop_server, .variant = SIGKILL},
     {"restart", "s", SIM_FAULTS, 1, stop_server, .variant = SIGTERM},
@@ -111,6 +125,7 @@ static const struct sim_action actions[] = {
 static const struct sim_pool pools[] = {
     {'G', "-27 -27 -12 12 27 27"}, /* two servers stay less than 55 seconds apart */
     {'H', "65 100 150"},
+    {'K', "1 1 2 5 20"}, /* milliseconds in which every request times out */
     {0},
 };
 

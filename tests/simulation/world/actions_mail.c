@@ -8,7 +8,7 @@
 #define POLL_INTERVAL (4 * SIM_SECOND)
 #define STRANDED (70 * SIM_SECOND) /* more than outbound.takeover_seconds */
 #define STRAND_DELAY (3 * SIM_MS)
-enum { BURST_MESSAGES = 6, BULK_MESSAGES = 70 };
+enum { BURST_MESSAGES = 6, BULK_MESSAGES = 70, SEVERAL_MAX = 7 };
 
 /* ---- Sending ---- */
 
@@ -64,6 +64,19 @@ static bool list_queue(struct sim_event *event)
     return answer.outcome == SIM_DONE;
 }
 
+void sim_list_queue(unsigned server)
+{
+    struct sim_event *event =
+        sim_begin((struct sim_event){SIM_QUEUE_LISTING, "queue list", .server = server});
+    event->has_all_items = list_queue(event);
+    (void)sim_end(event, event->has_all_items ? SIM_DONE : SIM_UNKNOWN, "");
+}
+
+static void look_at_queue(const struct sim_step *step)
+{
+    sim_list_queue(step->server);
+}
+
 static void change_queue(const struct sim_step *step)
 {
     const enum sim_event_kind kind = (enum sim_event_kind)step->action->variant;
@@ -90,30 +103,32 @@ static void strand_mail(const struct sim_step *step)
 
 /* ---- Mail programs. The first words are the user and the protocol. ---- */
 
-static void with_client(const struct sim_step *step, unsigned age,
-                        void (*use)(struct sim_client *client, const struct sim_step *step))
+void sim_with_client(const struct sim_step *step, const struct sim_protocol *protocol, unsigned age,
+                     void (*use)(struct sim_client *client, const struct sim_step *step))
 {
-    const char *protocol = step->words[1];
     const struct sim_event *credential = sim_credential(step->words[0], age);
     struct sim_client client;
     if (credential == NULL) {
         return;
     }
-    if (sim_client_open(&client,
-                        protocol[0] == 'i'   ? &sim_imap
-                        : protocol[0] == 'j' ? &sim_jmap
-                                             : &sim_pop3,
-                        step->server, step->words[0], credential)) {
+    if (sim_client_open(&client, protocol, step->server, step->words[0], credential)) {
         use(&client, step);
     }
     sim_client_close(&client);
 }
 
+static void with_client(const struct sim_step *step, unsigned age,
+                        void (*use)(struct sim_client *client, const struct sim_step *step))
+{
+    const char letter = step->words[1][0];
+    sim_with_client(step, letter == 'i' ? &sim_imap : letter == 'j' ? &sim_jmap : &sim_pop3, age, use);
+}
+
 static void list_all(struct sim_client *client, const struct sim_step *step)
 {
-    (void)step;
     for (size_t i = 0; i < client->folders.count; i++) {
-        (void)sim_client_list(client, client->folders.items[i].name);
+        (void)(step->action->variant != 0 ? sim_client_survey
+                                          : sim_client_list)(client, client->folders.items[i].name);
     }
 }
 
@@ -142,6 +157,18 @@ static void stay(const struct sim_step *step)
     with_client(step, 0, poll_inbox);
 }
 
+static void idle_with(struct sim_client *client, const struct sim_step *step)
+{
+    sim_client_idle(client, (15 + sim_number(step->words[1])) * SIM_SECOND);
+}
+
+static void idle(const struct sim_step *step)
+{
+    if (sim_has_imap()) {
+        sim_with_client(step, &sim_imap, 0, idle_with);
+    }
+}
+
 /* It fetches all mail again every few seconds, for the seconds of its second word. Then it deletes as many of the oldest as its third. */
 static void hold_maildrop(const struct sim_step *step)
 {
@@ -162,6 +189,34 @@ static void hold_maildrop(const struct sim_step *step)
         sim_reach("maildrop-in-use");
     }
     sim_client_close(&client);
+}
+
+/* It deletes the newest message that it can identify without a download, which may not have been replicated completely. */
+static void discard_with(struct sim_client *client, const struct sim_step *step)
+{
+    const char *lines = sim_pop3_ask(client, "UIDL") == SIM_DONE ? sim_link_dotted(&client->link) : NULL;
+    (void)step;
+    for (size_t i = sim_history.events.count; lines != NULL && i > 0; i--) {
+        const struct sim_event *event = sim_event_at(i - 1);
+        const bool has_id = event->kind == SIM_DELIVERY && sim_starts(event->reply, "250 2.0.0 Stored as ");
+        const char *at = has_id ? strstr(lines, strrchr(event->reply, ' ')) : NULL;
+        if (at != NULL) {
+            while (at > lines && at[-1] != '\n') {
+                at--;
+            }
+            const struct sim_item item = {event->message, .modseq = sim_number(at)};
+            (void)sim_client_change(client, (struct sim_change){SIM_EXPUNGE, "INBOX", NULL, &item});
+            return;
+        }
+    }
+}
+
+/* With a vault, such a message returns rather than go without a copy. */
+static void discard(const struct sim_step *step)
+{
+    if (sim_settings.vault_days == 0) {
+        sim_with_client(step, &sim_pop3, 0, discard_with);
+    }
 }
 
 static void synchronize_with(struct sim_client *client, const struct sim_step *step)
@@ -188,6 +243,21 @@ static void change_folder(const struct sim_step *step)
     with_client(step, 0, change_folder_with);
 }
 
+/* Returns how many of the items after ITEM can join its change. */
+static size_t count_more(const struct sim_event *listing, const struct sim_item *item)
+{
+    size_t more = 0;
+    for (; more < SEVERAL_MAX && item + more + 1 < listing->items.items + listing->items.count; more++) {
+        const struct sim_item *next = &item[more + 1];
+        for (size_t i = 0; i <= more; i++) {
+            if (next->message == 0 || next->is_notice || next->message == item[i].message) {
+                return more;
+            }
+        }
+    }
+    return more;
+}
+
 /* The third word chooses among the messages of all folders, the newest first. A fourth is the target or the flag. */
 static void change_message_with(struct sim_client *client, const struct sim_step *step)
 {
@@ -202,8 +272,12 @@ static void change_message_with(struct sim_client *client, const struct sim_step
         const char *folder = client->folders.items[(i + choice) % client->folders.count].name;
         const struct sim_event *listing = sim_client_list(client, folder);
         const size_t count = listing->outcome == SIM_DONE ? listing->items.count : 0;
+        const bool is_several = strstr(step->action->name, "-several") != NULL;
         const struct sim_item *item =
-            count == 0 ? NULL : &listing->items.items[count - 1 - choice / 2 % count];
+            count == 0
+                ? NULL
+                : &listing->items
+                       .items[is_several ? choice / 2 * count / 3 % count : count - 1 - choice / 2 % count];
         if (item != NULL && item->message != 0 && !item->is_notice &&
             (target == NULL || strcmp(target, folder) != 0)) {
             enum sim_change_kind kind = (enum sim_change_kind)step->action->variant;
@@ -211,7 +285,8 @@ static void change_message_with(struct sim_client *client, const struct sim_step
             if (sim_starts(step->action->name, "abandon-")) { /* a deletion takes two commands */
                 client->link.hangs_up_after = kind == SIM_EXPUNGE ? 1 + choice % 2 : 1;
             }
-            (void)sim_client_change(client, (struct sim_change){kind, folder, target, item, flag});
+            (void)sim_client_change(client, (struct sim_change){kind, folder, target, item, flag,
+                                                                is_several ? count_more(listing, item) : 0});
             return;
         }
     }
@@ -312,6 +387,8 @@ static const struct sim_action actions[] = {
     {"deliver-to-two", "aa", SIM_MAIL, 4, deliver_to_two},
     {"abandon-delivery", "an", SIM_MAIL, 2, abandon_delivery},
     {"read", "uq", SIM_MAIL, 10, read_mail},
+    {"survey", "uq", SIM_MAIL, 6, read_mail, .variant = true},
+    {"idle", "us", SIM_MAIL, 3, idle},
     {"deliver-spam", "u", SIM_ROUTING, 10, deliver, .variant = true},
 
     {"stay", "ups", SIM_ACCESS, 12, stay},
@@ -323,6 +400,11 @@ static const struct sim_action actions[] = {
     {"copy", "upni", SIM_MESSAGES, 5, change_message, .variant = SIM_DUPLICATE},
     {"flag", "upn", SIM_MESSAGES, 14, change_message, .variant = SIM_FLAG},
     {"mark", "upnB", SIM_MESSAGES, 10, change_message, .variant = SIM_FLAG},
+    {"delete-several", "upn", SIM_MESSAGES, 4, change_message, .variant = SIM_EXPUNGE},
+    {"move-several", "upni", SIM_MESSAGES, 5, change_message, .variant = SIM_MOVE},
+    {"copy-several", "upni", SIM_MESSAGES, 4, change_message, .variant = SIM_DUPLICATE},
+    {"mark-several", "upnB", SIM_MESSAGES, 4, change_message, .variant = SIM_FLAG},
+    {"discard", "u", SIM_MESSAGES, 3, discard},
     {"fetch", "uCD", SIM_MESSAGES, 6, hold_maildrop},
     {"sync", "up", SIM_MESSAGES, 12, synchronize},
     {"abandon-delete", "uqn", SIM_MESSAGES, 2, change_message, .variant = SIM_EXPUNGE},
@@ -345,6 +427,7 @@ static const struct sim_action actions[] = {
     {"send", "uA", SIM_SENDING, 12, submit},
     {"send-and-kill", "uAn", SIM_SENDING, 0, strand_mail, .variant = SIGKILL},
     {"send-and-pause", "uAn", SIM_SENDING, 0, strand_mail},
+    {"queue-list", "", SIM_SENDING, 3, look_at_queue},
     {"queue-hold", "", SIM_SENDING, 2, change_queue, "queue hold --all", SIM_COMMAND},
     {"queue-release", "", SIM_SENDING, 2, change_queue, "queue release --all", SIM_COMMAND},
     {"queue-retry", "", SIM_SENDING, 2, change_queue, "queue retry --all", SIM_COMMAND},
@@ -365,11 +448,15 @@ static const struct sim_theme themes[] = {
     {"pop3",
      "deliver deliver deliver deliver-burst deliver-burst fetch fetch fetch fetch fetch delete abandon-delete move sync cut"},
     {"moves",
-     "deliver deliver add-folder add-folder move move move move copy copy copy delete delete mark read sync sync abandon-move"},
-    {"flags", "deliver mark mark mark mark mark flag read watch sync sync sync delete"},
+     "deliver deliver add-folder add-folder move move move move-several move-several copy copy copy-several delete delete-several mark survey sync sync abandon-move"},
+    {"flags", "deliver mark mark mark mark mark-several flag survey survey watch sync sync sync delete"},
+    {"replication",
+     "long-lag long-lag lag cut cut deliver deliver deliver deliver-burst discard discard discard read move copy mark",
+     "vault_days=0"},
+    {"updates", "idle idle deliver deliver deliver append delete delete survey", "notifications=1"},
     {"queue",
      "send send send send send send send submit forward deliver queue-hold queue-release queue-retry queue-retry queue-retry "
-     "queue-delete send-and-kill send-and-pause restart",
+     "queue-list queue-list queue-delete jmap-submit send-and-kill send-and-pause restart",
      "servers=3"},
     {0},
 };
@@ -379,5 +466,5 @@ const struct sim_area sim_mail_area = {
     .pools = pools,
     .themes = themes,
     .paths =
-        "move copy pop3-deletion pop3-deletion-of-several maildrop-in-use qresync jmap-changes "
+        "move copy copy-of-several idle-notified idle-polled pop3-deletion pop3-deletion-of-several maildrop-in-use qresync jmap-changes "
         "second-recipient client-vanishes relay-defers-recipient relay-drops relay-stalls relay-withholds-reply sent-by-another-server"};

@@ -1,22 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Where and how content is stored: the master keys of an encrypted keyspace, and the faults and leftovers of S3. */
-#include <stdio.h>
-
+/* Where and how content is stored: the master keys of an encrypted keyspace, the faults of S3, and leftovers. */
 #include "base/json.h"
 #include "simulation/world/plan.h"
 #include "simulation/world/s3.h"
 
 #define ORPHAN_AGE (100 * SIM_HOUR) /* the audit removed everyone a week before its end */
-
-/* Returns the full name of a new file in the run's directory. */
-static const char *write_file(const char *name, const char *text)
-{
-    FILE *file = fopen(name, "w");
-    if (file == NULL || fputs(text, file) < 0 || fclose(file) != 0) {
-        sim_abort("cannot write %s", name);
-    }
-    return sim_printf("/proc/self/cwd/%s", name);
-}
 
 /* ---- Master keys ---- */
 
@@ -40,7 +28,7 @@ static struct key generate_key(void)
 {
     static unsigned count;
     const char *text = sim_printf("%064x\n", ++count);
-    return (struct key){text, write_file(sim_printf("store-%u.key", count), text)};
+    return (struct key){text, sim_write_file(sim_printf("store-%u.key", count), text)};
 }
 
 const char *sim_store_config(void)
@@ -55,7 +43,7 @@ const char *sim_store_config(void)
     return sim_s3.is_used == 0 ? store
                                : sim_printf("%s  content: s3\ns3: {endpoint: '" SIM_S3_ENDPOINT
                                             "', bucket: " SIM_S3_BUCKET ", key_file: %s}\n",
-                                            store, write_file("s3.key", "access\nsecret\n"));
+                                            store, sim_write_file("s3.key", "access\nsecret\n"));
 }
 
 static void learn_first_fingerprint(void)
@@ -147,13 +135,27 @@ static void remove_orphans(const struct sim_step *step)
     (void)run(step->server, "remove-orphaned-content --age 1h", NULL);
 }
 
-/* Returns content that is older than all remaining mail, or NULL. */
-static const struct sim_object *find_orphan(void)
+/* ---- Leftovers ---- */
+
+/* Describes content or a row that is older than all remaining mail, or returns NULL. Other tables keep rows on purpose. */
+static const char *find_orphan(void)
 {
+    static const char *const tables[] = {"imapuidtable", "pop3metadata", "pop3late",      "content",
+                                         "contentrefs",  "deletions",    "emailbythread", "imports",
+                                         "imported",     "textblock",    "textindex",     "viewsnapshot",
+                                         "apppassword",  "aclv2"};
     for (size_t i = 0; i < sim_s3.objects.count; i++) {
         const struct sim_object *object = &sim_s3.objects.items[i];
         if (object->written < sim_now() - ORPHAN_AGE && !sim_starts(object->key, "posthouse-")) {
-            return object;
+            sim_reach("s3-orphan");
+            return sim_printf("the object %s from second %d", object->key,
+                              (int)(object->written / SIM_SECOND));
+        }
+    }
+    struct ph_buf row = PH_BUF(SIZE_MAX);
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+        if (sim_cassandra_find_row_before(tables[i], sim_now() - ORPHAN_AGE, &row)) {
+            return sim_printf("a row of %s %s", tables[i], ph_buf_cstr(&row));
         }
     }
     return NULL;
@@ -177,18 +179,16 @@ static bool may_leave_orphans(void)
     return false;
 }
 
-static void judge_objects(void)
+static void judge_leftovers(void)
 {
     if (find_orphan() == NULL || sim_history.excused != 0 || has_queued_mail()) {
         return;
     }
-    sim_reach("s3-orphan");
     const struct sim_answer answer = may_leave_orphans() ? sim_admin(0, "remove-orphaned-content", NULL)
                                                          : (struct sim_answer){.error = "nothing failed"};
-    const struct sim_object *orphan = find_orphan();
+    const char *orphan = find_orphan();
     if (orphan != NULL) {
-        sim_violation("content-left", 0, "the object %s from second %d outlasts its mail: %s", orphan->key,
-                      (int)(orphan->written / SIM_SECOND),
+        sim_violation("content-left", 0, "%s outlasts its mail: %s", orphan,
                       answer.error[0] != '\0' ? answer.error : "`remove-orphaned-content` succeeded");
     }
 }
@@ -196,7 +196,7 @@ static void judge_objects(void)
 static void judge_storage(void)
 {
     judge_keys();
-    judge_objects();
+    judge_leftovers();
 }
 
 static const struct sim_action actions[] = {

@@ -64,11 +64,11 @@ static enum sim_outcome outcome_of(int result)
     }
 }
 
-struct sim_answer sim_admin(unsigned server, const char *command, const char *content)
+static struct sim_answer run(unsigned server, struct ph_admin_request request, const char *command,
+                             const char *content)
 {
     struct sim_answer answer = {
         .outcome = SIM_REFUSED, .error = "the server is down", .items = json_array(), .content = ""};
-    struct ph_admin_request request = parse(command);
     struct ph_admin_client *client = NULL;
     struct ph_error err = {0};
     struct ph_spool spool;
@@ -92,6 +92,17 @@ struct sim_answer sim_admin(unsigned server, const char *command, const char *co
                  answer.result != NULL ? json_dumps(answer.result, 0) : answer.error);
     }
     return answer;
+}
+
+struct sim_answer sim_admin(unsigned server, const char *command, const char *content)
+{
+    return run(server, parse(command), command, content);
+}
+
+struct sim_answer sim_admin_request(unsigned server, const char *operation, json_t *arguments)
+{
+    return run(server, (struct ph_admin_request){.operation = operation, .arguments = arguments}, operation,
+               NULL);
 }
 
 struct sim_answer sim_admin_event(struct sim_event *event, const char *content)

@@ -2,10 +2,8 @@
 /*
  * The end of a run. Once the site has settled, the audit reads every account in every protocol on every server, and the history is
  * judged. Then each account is used, renamed and removed, and its name goes to a new person. A week later all is read again.
- * The audit runs no repair, and the servers' own weekly one has not run since the last `wait` step.
+ * The audit runs no repair, unless the site has `lost_row`. The servers' own weekly one has not run since the last `wait` step.
  */
-#include <stdlib.h>
-
 #include "base/json.h"
 #include "simulation/world/plan.h"
 #include "simulation/world/tokens.h"
@@ -17,29 +15,10 @@
 struct account {
     const char *name;
     const struct sim_event *credential; /* NULL: it cannot be used */
+    bool is_new;                        /* the audit has added its holder */
 };
 
 typedef PH_ARRAY(struct account) accounts;
-
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-/* Returns the distinct words in order, separated by spaces. */
-static const char *join(const char **words, size_t count)
-{
-    const char *text = "";
-    if (count > 0) {
-        qsort(words, count, sizeof *words, compare_texts);
-    }
-    for (size_t i = 0; i < count; i++) {
-        text = i > 0 && strcmp(words[i - 1], words[i]) == 0
-                   ? text
-                   : sim_printf("%s%s%s", text, i > 0 ? " " : "", words[i]);
-    }
-    return text;
-}
 
 /* Reports whether EVENT has succeeded. If not, nothing more is expected of its people. */
 static bool works(const struct sim_event *event)
@@ -57,7 +36,7 @@ static bool works(const struct sim_event *event)
 
 static const char *list_users(unsigned server)
 {
-    PH_ARRAY(const char *) names = {0};
+    sim_words names = {0};
     const struct sim_answer answer = sim_admin(server, "user list", NULL);
     if (answer.outcome != SIM_DONE) {
         sim_violation("site-unusable", 0, "`user list` on %c: %s", 'a' + server, answer.error);
@@ -65,9 +44,7 @@ static const char *list_users(unsigned server)
     for (size_t i = 0; i < json_array_size(answer.items); i++) {
         ph_array_push(&names, sim_name_in(json_array_get(answer.items, i), "user"));
     }
-    const char *text = join(names.items, names.count);
-    ph_array_fini(&names);
-    return text;
+    return sim_join_words(&names);
 }
 
 static void judge_holders(const char *users)
@@ -223,7 +200,7 @@ static void judge_folder_names(const struct sim_client *client)
 static bool read_account(const struct account *account, const struct sim_protocol *protocol, unsigned server,
                          struct view *out_view)
 {
-    PH_ARRAY(const char *) words[5] = {0};
+    sim_words words[5] = {0};
     struct sim_client client;
     bool is_usable = sim_client_open(&client, protocol, server, account->name, account->credential);
     if (!is_usable) {
@@ -237,7 +214,10 @@ static bool read_account(const struct account *account, const struct sim_protoco
     *out_view = (struct view){0};
     for (size_t i = 0; is_usable && i < client.folders.count; i++) {
         const struct sim_folder *folder = &client.folders.items[i];
-        const struct sim_event *listing = sim_client_list(&client, folder->name);
+        const bool is_surveyed =
+            !account->is_new && (server + i + sim_settings.schedule) % sim_settings.servers == 0;
+        const struct sim_event *listing =
+            (is_surveyed ? sim_client_survey : sim_client_list)(&client, folder->name);
         is_usable = works(listing);
         judge_folder(&client, folder, listing);
         ph_array_push(&words[0], folder->name);
@@ -263,8 +243,7 @@ static bool read_account(const struct account *account, const struct sim_protoco
     const char **texts[] = {&out_view->folders, &out_view->messages, &out_view->inbox, &out_view->unmarked,
                             &out_view->flags};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        *texts[i] = join(words[i].items, words[i].count);
-        ph_array_fini(&words[i]);
+        *texts[i] = sim_join_words(&words[i]);
     }
     sim_client_close(&client);
     return is_usable;
@@ -350,6 +329,7 @@ static void audit_mail(const accounts *all)
     sim_judge_accounts();
     sim_judge_listings();
     sim_judge_mail(start);
+    sim_judge_views();
     sim_judge_queue();
 }
 
@@ -395,6 +375,7 @@ static void replace_person(struct account *account, size_t index)
         }
     }
     account->credential = NULL;
+    account->is_new = true;
     if (works(sim_user_remove(server, name))) {
         const struct sim_event *added = sim_user_add(server, account->name);
         account->credential = works(added) ? added : NULL;
@@ -407,6 +388,7 @@ void sim_audit(void)
     sim_history.is_auditing = true;
     try_all_secrets();
     sim_judge_reported();
+    sim_list_queue((unsigned)(sim_settings.schedule % sim_settings.servers));
     sim_resume_destinations();
     for (unsigned server = 0; server < 2; server++) {
         (void)sim_admin_event(
@@ -425,6 +407,8 @@ void sim_audit(void)
     sim_judge_listings(); /* before the audit excuses anybody */
     sim_judge_mail(sim_now());
     sim_judge_service();
+    sim_judge_views();
+    sim_judge_idle();
     sim_judge_queue();
     for (size_t i = 0; i < all.count; i++) {
         struct account *account = &all.items[i];
@@ -433,6 +417,7 @@ void sim_audit(void)
         account->credential = credential != NULL && works(credential) ? credential : NULL;
     }
     sim_audit_settings(0, NULL);
+    sim_lose_row_and_repair();
     sim_sleep(SIM_GRACE);
     audit_mail(&all);
     for (size_t i = 0; i < all.count; i++) {

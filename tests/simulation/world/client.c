@@ -93,7 +93,8 @@ static void add_effects(struct sim_event *event, const struct sim_change *change
     }
 }
 
-const struct sim_event *sim_client_change(struct sim_client *client, struct sim_change change)
+static struct sim_event *begin_change(const struct sim_client *client, const struct sim_change *change,
+                                      unsigned message)
 {
     static const struct {
         const char *verb;
@@ -109,6 +110,18 @@ const struct sim_event *sim_client_change(struct sim_client *client, struct sim_
         [SIM_FLAG] = {"flag", SIM_FLAG_CHANGE},
         [SIM_UNFLAG] = {"unflag", SIM_FLAG_CHANGE},
     };
+    const char *what = sim_printf(
+        "%s %s%s%s%s", kinds[change->kind].verb, message != 0 ? sim_printf("m%u in ", message) : "",
+        change->folder, change->target != NULL ? " to " : "", change->target != NULL ? change->target : "");
+    struct sim_event *event = begin(client, kinds[change->kind].kind, change->folder, what);
+    event->message = message;
+    event->target = change->target;
+    event->is_move = change->kind == SIM_MOVE;
+    return event;
+}
+
+const struct sim_event *sim_client_change(struct sim_client *client, struct sim_change change)
+{
     const struct sim_event *listing =
         change.kind == SIM_DESTROY ? sim_client_list(client, change.folder) : NULL;
     if (listing != NULL && listing->outcome != SIM_DONE) {
@@ -116,27 +129,31 @@ const struct sim_event *sim_client_change(struct sim_client *client, struct sim_
     }
     const struct sim_item added = {.message = change.kind == SIM_ADD ? sim_new_message() : 0};
     change.item = change.item != NULL ? change.item : &added;
-    const char *what = sim_printf(
-        "%s %s%s%s%s", kinds[change.kind].verb,
-        change.item->message != 0 ? sim_printf("m%u in ", change.item->message) : "", change.folder,
-        change.target != NULL ? " to " : "", change.target != NULL ? change.target : "");
-    struct sim_event *event = begin(client, kinds[change.kind].kind, change.folder, what);
-    event->message = change.item->message;
-    event->target = change.target;
-    event->is_move = change.kind == SIM_MOVE;
-    client->may_have_done_nothing = false;
+    struct sim_event **events = ph_arena_alloc(sim_arena(), (change.more + 1) * sizeof(struct sim_event *));
+    for (size_t i = 0; i <= change.more; i++) {
+        events[i] = begin_change(client, &change, change.item[i].message);
+        add_effects(events[i], &change);
+    }
     for (size_t i = 0; listing != NULL && i < listing->items.count; i++) {
-        ph_array_push(&event->items, listing->items.items[i]);
+        ph_array_push(&events[0]->items, listing->items.items[i]);
     }
-    event->start = listing != NULL ? listing->start : event->start;
-    add_effects(event, &change);
-    const enum sim_outcome outcome = client->protocol->change(client, &change);
-    event->is_abandoned = client->link.has_hung_up;
-    event->may_do_nothing = client->may_have_done_nothing;
-    if (sim_end(event, outcome, client->reply) && !event->may_do_nothing && event->kind == SIM_COPY) {
-        sim_reach(event->is_move ? "move" : "copy");
+    events[0]->start = listing != NULL ? listing->start : events[0]->start;
+    client->may_have_done_nothing = false;
+    enum sim_outcome outcome = client->protocol->change(client, &change);
+    if (outcome == SIM_REFUSED && change.kind == SIM_MOVE && strstr(client->reply, "[INUSE]") != NULL) {
+        /* If the target is deleted during a MOVE, the source stays. The copy may bring the target back. */
+        outcome = SIM_DONE;
+        client->may_have_done_nothing = true;
     }
-    return event;
+    for (size_t i = 0; i <= change.more; i++) {
+        events[i]->is_abandoned = client->link.has_hung_up;
+        events[i]->may_do_nothing = client->may_have_done_nothing;
+        (void)sim_end(events[i], outcome, client->reply);
+    }
+    if (outcome == SIM_DONE && !client->may_have_done_nothing && events[0]->kind == SIM_COPY) {
+        sim_reach(change.more > 0 ? "copy-of-several" : events[0]->is_move ? "move" : "copy");
+    }
+    return events[0];
 }
 
 void sim_client_delete_oldest(struct sim_client *client, const struct sim_event *listing, size_t count)

@@ -23,6 +23,8 @@ struct sim_answer {
 
 /* Runs a command, whose words are separated by spaces, on SERVER. CONTENT is its standard input, or NULL. */
 struct sim_answer sim_admin(unsigned server, const char *command, const char *content);
+/* The same for an operation that only the admin API calls. */
+struct sim_answer sim_admin_request(unsigned server, const char *operation, json_t *arguments);
 /* The same for the command in EVENT's text. It ends the event. */
 struct sim_answer sim_admin_event(struct sim_event *event, const char *content);
 /* Returns the name for the address in the member KEY of ITEM. */
@@ -31,6 +33,8 @@ const char *sim_name_in(const json_t *item, const char *key);
 /* ---- SMTP ---- */
 
 unsigned sim_new_message(void);
+/* Returns the initial response of SASL PLAIN. */
+const char *sim_sasl_plain(const char *name, const char *secret);
 /* Sends a new message from outside to NAME. */
 const struct sim_event *sim_deliver(unsigned server, const char *name, bool is_spam);
 enum sim_hangup { SIM_STAYS, SIM_HANGS_UP_IN_DATA, SIM_HANGS_UP_AFTER_DOT };
@@ -67,6 +71,7 @@ struct sim_change {
     const char *target; /* a folder */
     const struct sim_item *item;
     unsigned flag; /* a row of sim_flags */
+    size_t more;   /* items after ITEM, of other messages, that the same command changes */
 };
 
 /* What a synchronizing client knows: of INBOX with IMAP, and of the account with JMAP. */
@@ -87,6 +92,7 @@ struct sim_client {
     const struct sim_event *selected; /* the latest listing of IMAP's selected folder */
     const char *authorization;
     const char *account;
+    const char *created; /* the id from JMAP's latest /set */
 };
 
 struct sim_protocol {
@@ -102,6 +108,20 @@ struct sim_protocol {
 
 extern const struct sim_protocol sim_imap, sim_jmap, sim_pop3;
 
+struct sim_response {
+    const char *line;
+    const char *literal; /* the first, or NULL */
+};
+
+typedef PH_ARRAY(struct sim_response) sim_responses;
+
+/* These record no event. OUT gets the untagged responses, unless it is NULL. */
+enum sim_outcome sim_imap_ask(struct sim_client *client, const char *command, sim_responses *out);
+enum sim_outcome sim_pop3_ask(struct sim_client *client, const char *command);
+/* Calls METHOD, and returns the arguments of its response, or NULL. ARGUMENTS are JSON members, with ' for ". */
+json_t *sim_jmap_call(struct sim_client *client, const char *method, const char *arguments);
+enum sim_outcome sim_jmap_set(struct sim_client *client, const char *method, const char *arguments);
+
 /* Returns whether the login and the list of folders succeeded. Close the client in any case. */
 bool sim_client_open(struct sim_client *client, const struct sim_protocol *protocol, unsigned server,
                      const char *name, const struct sim_event *credential);
@@ -109,6 +129,12 @@ void sim_client_close(struct sim_client *client);
 /* Returns NULL if there is no such folder. */
 const struct sim_folder *sim_client_folder(const struct sim_client *client, const char *name);
 const struct sim_event *sim_client_list(struct sim_client *client, const char *folder);
+/* The same, and asks for the folder's counts, searches and structures, which sim_judge_views compares with the listing. */
+const struct sim_event *sim_client_survey(struct sim_client *client, const char *folder);
+void sim_judge_views(void);
+/* Stays in IMAP's IDLE on INBOX. sim_judge_idle checks the updates. */
+void sim_client_idle(struct sim_client *client, int64_t duration);
+void sim_judge_idle(void);
 /* Deleting a folder lists it first. */
 const struct sim_event *sim_client_change(struct sim_client *client, struct sim_change change);
 /* Deletes up to COUNT of the first messages of LISTING with one QUIT of POP3. */

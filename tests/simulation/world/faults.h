@@ -10,6 +10,7 @@ enum sim_fault {
     SIM_LAG,
     SIM_LONG_LAG,
     SIM_TIMEOUTS,
+    SIM_STALL,
     SIM_NODE_DOWN,
     SIM_NODE_SLOW,
     SIM_FAULT_COUNT

@@ -161,11 +161,13 @@ struct sim_item sim_identify_subject(const char *subject)
 struct sim_item sim_identify(const char *text)
 {
     static const char field[] = "\nSubject: ";
+    const size_t size = strlen(text);
     text = sim_printf("\n%s", text);
     const char *first = strstr(text, field);
     const char *ours = strstr(text, "\nSubject: mail ");
     struct sim_item item = sim_identify_subject(ours == NULL ? NULL : ours + strlen(field));
     item.is_notice |= first != ours;
+    item.size = size;
     const char *body = strstr(text, "\r\n\r\n");
     item.is_damaged =
         first == NULL || body == NULL ||
@@ -188,6 +190,16 @@ bool sim_is_visible(const struct sim_event *first, const struct sim_event *secon
     const bool is_current = second->is_complete && (can_read || !second->follows_noop);
     return first->outcome == SIM_DONE &&
            (first->in_force <= time || (is_local && first->end <= time && is_current));
+}
+
+bool sim_may_change_mail(const struct sim_event *event, sim_set people)
+{
+    const bool only_reads = event->kind == SIM_LOGIN || event->kind == SIM_ADMIN_LOGIN ||
+                            event->kind == SIM_LISTING || event->kind == SIM_QUEUE_LISTING ||
+                            event->kind == SIM_ARRIVAL || event->kind == SIM_RELAY_REFUSAL ||
+                            (event->kind == SIM_COMMAND && event->source == NULL && event->name == NULL);
+    return !only_reads && event->outcome != SIM_REFUSED &&
+           (event->kind == SIM_DELIVERY || (event->people & people) != 0);
 }
 
 const struct sim_event *sim_event_at(size_t index)
@@ -262,6 +274,17 @@ struct sim_event *sim_origin_of(unsigned number)
         }
     }
     sim_abort("no event has message %u", number);
+}
+
+struct sim_event *sim_sending_of(unsigned number)
+{
+    for (size_t i = 0; i < sim_history.events.count; i++) {
+        struct sim_event *event = sim_history.events.items[i];
+        if (event->message == number && event->kind == SIM_SUBMISSION_TO_OUTSIDE) {
+            return event;
+        }
+    }
+    return sim_origin_of(number);
 }
 
 /* ---- Violations ---- */

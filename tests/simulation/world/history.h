@@ -73,6 +73,7 @@ enum sim_event_kind {
     SIM_FOLDER_RENAME,
     SIM_FLAG_CHANGE,
     SIM_QUEUE_DELETION,
+    SIM_QUEUE_LISTING,
 };
 
 enum { SIM_FLAG_COUNT = 4 };
@@ -90,6 +91,7 @@ struct sim_item {
     bool is_marked; /* IMAP shows it as \Deleted */
     const char *id; /* UID, UIDL or JMAP id */
     uint64_t modseq;
+    uint64_t size; /* 0: not known */
 };
 
 struct sim_event {
@@ -127,6 +129,7 @@ struct sim_event {
     const char *folder;
     const char *target; /* the folder that a copy or move is for, or the new name; NULL: not known */
     bool is_move;
+    bool is_import;
     bool may_do_nothing; /* although it has succeeded */
     unsigned flag;       /* the bit that it changes */
     bool sets_flag;
@@ -140,7 +143,7 @@ struct sim_event {
     const char *second_name; /* another recipient of a delivery, or NULL */
     const char *recipients;  /* the local parts of those outside, separated by spaces */
     bool follows_noop;  /* of an IMAP listing; NOOP succeeds even if the server cannot read the changes */
-    bool has_all_items; /* of a queue deletion: the queue could be listed just before */
+    bool has_all_items; /* the queue could be listed; for a deletion, just before */
 
     /* Of a POP3 login: */
     int64_t quit_at, closed_at;
@@ -203,6 +206,12 @@ bool sim_is_before(const struct sim_event *first, const struct sim_event *second
 
 /* Reports whether FIRST has succeeded, and was in force on the server of SECOND at TIME. In its own datacenter, that is from its reply. */
 bool sim_is_visible(const struct sim_event *first, const struct sim_event *second, int64_t time);
+/* Reports whether EVENT may add, change or remove mail of PEOPLE, or change who they are. */
+bool sim_may_change_mail(const struct sim_event *event, sim_set people);
+/* Reports whether IMAP in profile lwt may hold back the message of PLACING, or with NULL any, from LISTING. */
+bool sim_may_hold_back(const struct sim_event *placing, const struct sim_event *listing);
+/* Reports whether a listing row may have been deleted by hand before LISTING. In profile deferred, only that row has the UID. */
+bool sim_may_have_lost_uid(const struct sim_event *listing);
 /* Returns NULL after the last event. */
 const struct sim_event *sim_event_at(size_t index);
 
@@ -243,5 +252,7 @@ struct sim_recipients {
 struct sim_recipients sim_recipients_of(const struct sim_event *origin);
 /* Returns the event that brought message NUMBER in. */
 struct sim_event *sim_origin_of(unsigned number);
+/* The same, but for a stored message that was submitted later, that submission. */
+struct sim_event *sim_sending_of(unsigned number);
 
 #endif

@@ -13,11 +13,11 @@ static const char *text_of(const json_t *value)
     return value != NULL ? json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY) : "no reply";
 }
 
-/* Calls METHOD, and returns the arguments of its response, or NULL. ARGUMENTS are JSON members, with ' for ". */
-static json_t *call(struct sim_client *client, const char *method, const char *arguments)
+json_t *sim_jmap_call(struct sim_client *client, const char *method, const char *arguments)
 {
     char *body = sim_printf(
-        "{'using':['urn:ietf:params:jmap:core','urn:ietf:params:jmap:mail'],'methodCalls':[['%s',{'accountId':'%s',%s},'0']]}",
+        "{'using':['urn:ietf:params:jmap:core','urn:ietf:params:jmap:mail','urn:ietf:params:jmap:submission',"
+        "'urn:ietf:params:jmap:vacationresponse'],'methodCalls':[['%s',{'accountId':'%s',%s},'0']]}",
         method, client->account, arguments);
     for (char *quote = body; (quote = strchr(quote, '\'')) != NULL;) {
         *quote = '"';
@@ -29,7 +29,8 @@ static json_t *call(struct sim_client *client, const char *method, const char *a
     const bool is_error =
         status != 200 || !sim_starts(json_string_value(json_array_get(response, 0)), method);
     client->reply = is_error ? text_of(answer) : "";
-    if (status == 400 || strstr(client->reply, "invalidArguments") != NULL) {
+    if ((status == 400 && strstr(client->reply, "maxConcurrentRequests") == NULL) ||
+        strstr(client->reply, "invalidArguments") != NULL) {
         sim_violation("request-misunderstood", 0, "JMAP %s: %s", method, client->reply);
     }
     return is_error ? NULL : json_array_get(response, 1);
@@ -58,7 +59,8 @@ static enum sim_outcome log_in(struct sim_client *client)
 static enum sim_outcome list_folders(struct sim_client *client)
 {
     const json_t *found = json_object_get(
-        call(client, "Mailbox/get", "'properties':['name','role','parentId','totalEmails']"), "list");
+        sim_jmap_call(client, "Mailbox/get", "'properties':['name','role','parentId','totalEmails']"),
+        "list");
     for (size_t i = 0; i < json_array_size(found); i++) {
         const json_t *one = json_array_get(found, i);
         const char *name =
@@ -86,13 +88,14 @@ static enum sim_outcome list(struct sim_client *client, struct sim_event *listin
         return SIM_REFUSED;
     }
     const json_t *ids = json_object_get(
-        call(client, "Email/query", sim_printf("'filter':{'inMailbox':'%s'}", folder->id)), "ids");
+        sim_jmap_call(client, "Email/query", sim_printf("'filter':{'inMailbox':'%s'}", folder->id)), "ids");
     const json_t *found =
         json_array_size(ids) == 0
             ? ids
             : json_object_get(
-                  call(client, "Email/get",
-                       sim_printf("'properties':['subject','keywords','inReplyTo'],'ids':%s", text_of(ids))),
+                  sim_jmap_call(
+                      client, "Email/get",
+                      sim_printf("'properties':['subject','keywords','inReplyTo'],'ids':%s", text_of(ids))),
                   "list");
     for (size_t i = 0; i < json_array_size(found); i++) {
         const json_t *email = json_array_get(found, i);
@@ -108,16 +111,19 @@ static enum sim_outcome list(struct sim_client *client, struct sim_event *listin
     return found != NULL ? SIM_DONE : SIM_UNKNOWN;
 }
 
-static enum sim_outcome set(struct sim_client *client, const char *method, const char *arguments)
+enum sim_outcome sim_jmap_set(struct sim_client *client, const char *method, const char *arguments)
 {
     static const char *const failures[] = {"notCreated", "notUpdated", "notDestroyed"};
-    json_t *response = call(client, method, arguments);
+    json_t *response = sim_jmap_call(client, method, arguments);
+    client->created = ph_json_text(json_object_get(json_object_get(response, "created"), "new"), "id");
     for (size_t i = 0; i < sizeof failures / sizeof failures[0]; i++) {
-        const json_t *error =
-            json_object_iter_value(json_object_iter(json_object_get(response, failures[i])));
-        if (error != NULL) {
-            client->reply = text_of(error);
-            return sim_starts(ph_json_text(error, "type"), "server") ? SIM_UNKNOWN : SIM_REFUSED;
+        json_t *errors = json_object_get(response, failures[i]);
+        if (json_object_size(errors) > 0) {
+            client->reply = text_of(errors);
+            const bool is_partial = json_object_size(json_object_get(response, "updated")) > 0 ||
+                                    json_array_size(json_object_get(response, "destroyed")) > 0;
+            return is_partial || strstr(client->reply, "\"type\":\"server") != NULL ? SIM_UNKNOWN
+                                                                                    : SIM_REFUSED;
         }
     }
     return response != NULL ? SIM_DONE : SIM_UNKNOWN;
@@ -126,7 +132,21 @@ static enum sim_outcome set(struct sim_client *client, const char *method, const
 static enum sim_outcome update(struct sim_client *client, const char *method, const char *id,
                                const char *patch)
 {
-    return set(client, method, sim_printf("'update':{'%s':{%s}}", id, patch));
+    return sim_jmap_set(client, method, sim_printf("'update':{'%s':{%s}}", id, patch));
+}
+
+/* Applies PATCH to each message of WHAT, or destroys them if it is NULL. */
+static enum sim_outcome change_each(struct sim_client *client, const struct sim_change *what,
+                                    const char *patch)
+{
+    const char *list = "";
+    for (size_t i = 0; i <= what->more; i++) {
+        list =
+            sim_printf("%s,'%s'%s", list, what->item[i].id, patch != NULL ? sim_printf(":{%s}", patch) : "");
+    }
+    return sim_jmap_set(client, "Email/set",
+                        patch != NULL ? sim_printf("'update':{%s}", list + 1)
+                                      : sim_printf("'destroy':[%s]", list + 1));
 }
 
 static enum sim_outcome add(struct sim_client *client, const char *folder_id, unsigned message)
@@ -137,11 +157,13 @@ static enum sim_outcome add(struct sim_client *client, const char *folder_id, un
         ph_buf_printf(&lines, "%.*s\\n", (int)strcspn(at, "\r"), at);
     }
     const char *arguments = sim_printf(
-        "'create':{'new':{'mailboxIds':{'%s':true},'subject':'mail %u','textBody':[{'partId':'1','type':'text/plain'}],"
+        "'create':{'new':{'mailboxIds':{'%s':true},'subject':'mail %u','messageId':['m%u@" SIM_OUTSIDE_DOMAIN
+        "'],"
+        "'from':[{'email':'%s'}],'textBody':[{'partId':'1','type':'text/plain'}],"
         "'bodyValues':{'1':{'value':'%s'}}}}",
-        folder_id, message, ph_buf_cstr(&lines));
+        folder_id, message, message, sim_address(client->login->name), ph_buf_cstr(&lines));
     ph_buf_fini(&lines);
-    return set(client, "Email/set", arguments);
+    return sim_jmap_set(client, "Email/set", arguments);
 }
 
 static enum sim_outcome change(struct sim_client *client, const struct sim_change *what)
@@ -150,9 +172,9 @@ static enum sim_outcome change(struct sim_client *client, const struct sim_chang
     const struct sim_folder *target = what->kind == SIM_MOVE || what->kind == SIM_DUPLICATE
                                           ? sim_client_folder(client, what->target)
                                           : folder;
-    const char *id = what->item->id;
     if (what->kind == SIM_CREATE) {
-        return set(client, "Mailbox/set", sim_printf("'create':{'new':{'name':'%s'}}", what->folder));
+        return sim_jmap_set(client, "Mailbox/set",
+                            sim_printf("'create':{'new':{'name':'%s'}}", what->folder));
     }
     if (folder == NULL || target == NULL) {
         client->reply = "no such folder";
@@ -162,27 +184,26 @@ static enum sim_outcome change(struct sim_client *client, const struct sim_chang
     case SIM_RENAME:
         return update(client, "Mailbox/set", folder->id, sim_printf("'name':'%s'", what->target));
     case SIM_DESTROY:
-        return set(client, "Mailbox/set",
-                   sim_printf("'onDestroyRemoveEmails':true,'destroy':['%s']", folder->id));
+        return sim_jmap_set(client, "Mailbox/set",
+                            sim_printf("'onDestroyRemoveEmails':true,'destroy':['%s']", folder->id));
     case SIM_ADD: return add(client, folder->id, what->item->message);
-    case SIM_EXPUNGE: return set(client, "Email/set", sim_printf("'destroy':['%s']", id));
+    case SIM_EXPUNGE: return change_each(client, what, NULL);
     case SIM_MOVE:
-        return update(client, "Email/set", id,
-                      sim_printf("'mailboxIds/%s':null,'mailboxIds/%s':true", folder->id, target->id));
-    case SIM_DUPLICATE:
-        return update(client, "Email/set", id, sim_printf("'mailboxIds/%s':true", target->id));
+        return change_each(client, what,
+                           sim_printf("'mailboxIds/%s':null,'mailboxIds/%s':true", folder->id, target->id));
+    case SIM_DUPLICATE: return change_each(client, what, sim_printf("'mailboxIds/%s':true", target->id));
     default:
-        return update(client, "Email/set", id,
-                      sim_printf("'keywords/%s':%s", sim_flags[what->flag].jmap,
-                                 what->kind == SIM_FLAG ? "true" : "null"));
+        return change_each(client, what,
+                           sim_printf("'keywords/%s':%s", sim_flags[what->flag].jmap,
+                                      what->kind == SIM_FLAG ? "true" : "null"));
     }
 }
 
 /* IDS is a JSON array. */
 static json_t *fetch_into(struct sim_client *client, struct sim_cache *cache, const char *ids)
 {
-    json_t *response =
-        call(client, "Email/get", sim_printf("'properties':['keywords','mailboxIds'],'ids':%s", ids));
+    json_t *response = sim_jmap_call(client, "Email/get",
+                                     sim_printf("'properties':['keywords','mailboxIds'],'ids':%s", ids));
     const json_t *found = json_object_get(response, "list");
     const json_t *missing = json_object_get(response, "notFound");
     for (size_t i = 0; i < json_array_size(found); i++) {
@@ -199,8 +220,9 @@ static json_t *fetch_into(struct sim_client *client, struct sim_cache *cache, co
 static enum sim_outcome synchronize(struct sim_client *client, struct sim_cache *cache)
 {
     while (cache->state != NULL) {
-        json_t *changes = call(client, "Email/changes",
-                               sim_printf("'sinceState':'%s','maxChanges':%d", cache->state, CHANGES_MAX));
+        json_t *changes =
+            sim_jmap_call(client, "Email/changes",
+                          sim_printf("'sinceState':'%s','maxChanges':%d", cache->state, CHANGES_MAX));
         if (changes == NULL && strstr(client->reply, "cannotCalculateChanges") != NULL) {
             break;
         }
@@ -221,8 +243,9 @@ static enum sim_outcome synchronize(struct sim_client *client, struct sim_cache 
     }
     json_object_clear(cache->messages);
     cache->state = ph_json_text(fetch_into(client, cache, "[]"), "state");
-    const json_t *ids =
-        cache->state != NULL ? json_object_get(call(client, "Email/query", "'filter':null"), "ids") : NULL;
+    const json_t *ids = cache->state != NULL
+                            ? json_object_get(sim_jmap_call(client, "Email/query", "'filter':null"), "ids")
+                            : NULL;
     return ids != NULL && fetch_into(client, cache, text_of(ids)) != NULL ? SIM_DONE : SIM_UNKNOWN;
 }
 

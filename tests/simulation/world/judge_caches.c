@@ -58,7 +58,9 @@ static bool may_have_overtaken(const struct sim_event *update)
 /* ADR 0018 lists when Email/changes misses a change: the cases that a plan can reach need a first state from a time of faults. */
 static bool must_agree(const struct device *device, sim_set person)
 {
-    bool must = device->updates.count > 0 && !(device->protocol == &sim_jmap && device->has_state_from_fault);
+    const struct sim_event now = {.key = device->protocol->name, .end = sim_now()};
+    bool must = device->updates.count > 0 && !sim_may_have_lost_uid(&now) &&
+                !(device->protocol == &sim_jmap && device->has_state_from_fault);
     for (size_t i = 0; must && i < device->updates.count; i++) {
         const struct sim_event *update = device->updates.items[i];
         must = update->people == person && update->is_complete &&

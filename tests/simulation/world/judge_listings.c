@@ -51,7 +51,7 @@ static bool may_be_changing(const struct sim_item *item, const struct sim_event 
     return false;
 }
 
-/* The rules for UIDNEXT and MODSEQ have documented exceptions in profile lwt, and the second also while the link is down. */
+/* The rules for UIDNEXT and MODSEQ have documented exceptions in profile lwt, the first also for imported UIDs, and the second while the link is down. */
 static void compare(const struct sim_event *earlier, const struct sim_event *later)
 {
     const bool has_order = strcmp(later->key, "imap") == 0 && strcmp(sim_settings.profile, "deferred") == 0 &&
@@ -65,7 +65,7 @@ static void compare(const struct sim_event *earlier, const struct sim_event *lat
                           'a' + earlier->server);
         }
         if (has_order && then == NULL && strtoull(now->id, NULL, 10) < earlier->uid_next &&
-            !may_have_left(now, earlier)) {
+            !may_have_left(now, earlier) && !(is_known(now) && sim_origin_of(now->message)->is_import)) {
             sim_violation("uid-below-uidnext", later->people,
                           "%s on %c has UID %s, which %c left out with UIDNEXT %llu", later->text,
                           'a' + later->server, now->id, 'a' + earlier->server,
@@ -83,12 +83,14 @@ static void compare(const struct sim_event *earlier, const struct sim_event *lat
     }
 }
 
-/* A folder that is deleted or renamed leaves its name to another one. */
+/* A folder that is deleted or renamed leaves its name to another one. An import gives an empty folder the source's UIDVALIDITY. */
 static bool may_be_another_folder(const struct sim_event *listing)
 {
     const struct sim_event *event;
-    for (size_t i = 0; strcmp(listing->folder, "INBOX") != 0 && (event = sim_event_at(i)) != NULL; i++) {
-        if ((event->kind == SIM_FOLDER_DELETION || event->kind == SIM_FOLDER_RENAME) &&
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        const bool frees_name = (event->kind == SIM_FOLDER_DELETION || event->kind == SIM_FOLDER_RENAME) &&
+                                strcmp(listing->folder, "INBOX") != 0;
+        if ((frees_name || (event->is_import && strcmp(event->folder, listing->folder) == 0)) &&
             event->start < listing->end && (event->people & listing->people) != 0) {
             return true;
         }

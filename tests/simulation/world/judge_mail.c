@@ -332,6 +332,10 @@ static bool is_returned(const struct sim_event *origin, const struct sim_event *
             event->in_force > origin->start && may_take_new_bounce(event)) {
             return true;
         }
+        if (event->kind == SIM_ARRIVAL && event->is_notice && event->message == origin->message &&
+            sim_values(SIM_FORWARDS, "", origin->people, event) != SIM_OFF) {
+            return true;
+        }
     }
     const struct sighting found = look_for(origin->message, origin->people, audit_start);
     return found.audit == NULL || found.has_notice || may_be_deleted(origin, origin->people, now) ||
@@ -414,7 +418,7 @@ static void judge_report(const struct sim_event *origin, struct sim_recipients t
 /* Only a submission keeps its sender. A forward gets an SRS address, and a notice none. */
 static void judge_sender(const struct sim_event *arrival)
 {
-    const struct sim_event *origin = arrival->is_notice ? NULL : sim_origin_of(arrival->message);
+    const struct sim_event *origin = arrival->is_notice ? NULL : sim_sending_of(arrival->message);
     const bool is_right = origin == NULL ? arrival->sender[0] == '\0'
                           : origin->kind == SIM_SUBMISSION_TO_OUTSIDE
                               ? strcmp(arrival->sender, origin->sender) == 0
@@ -440,7 +444,7 @@ static void judge_reply(const struct sim_event *arrival)
 
 static void judge_arrival(const struct sim_event *arrival)
 {
-    struct sim_event *origin = sim_origin_of(arrival->message);
+    struct sim_event *origin = sim_sending_of(arrival->message);
     const struct sim_recipients to = sim_recipients_of(origin);
     if ((to.possible & SIM_OUTSIDE) == 0 || origin->outcome == SIM_REFUSED) {
         const bool is_withheld = to.forwarders != 0 && origin->outcome != SIM_REFUSED;

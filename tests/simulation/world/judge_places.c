@@ -56,10 +56,12 @@ static bool has_renames(const struct life *life, const struct sim_event *listing
     return false;
 }
 
-/* Reports whether FOLDER (NULL: any) can be the folder of LISTING. INBOX is never renamed. */
+/* Reports whether FOLDER (NULL: any) can be the folder of LISTING. INBOX is never renamed. A folder that returns after
+ * an interrupted deletion gets a suffix if its name is taken. */
 static bool may_be_listed(const struct life *life, const char *folder, const struct sim_event *listing)
 {
     return folder == NULL || strcmp(folder, listing->folder) == 0 ||
+           (sim_starts(listing->folder, folder) && listing->folder[strlen(folder)] == '-') ||
            (!is_inbox(folder) && !is_inbox(listing->folder) && has_renames(life, listing));
 }
 
@@ -130,22 +132,30 @@ static const struct sim_event *find_placing(const struct life *life, const struc
     return holds(life, life->origin, life->first_folder, listing) ? life->origin : NULL;
 }
 
-/* In profile deferred, new mail gets its UID only while every datacenter responds. */
-static bool may_lack_uid(const struct sim_event *placing, const struct sim_event *listing)
+bool sim_may_hold_back(const struct sim_event *placing, const struct sim_event *listing)
 {
     if (!sim_uses(listing, "imap") || !sim_has_profile("lwt")) {
-        return sim_uses(listing, "imap") && !listing->is_calm;
+        return false;
     }
     bool is_held_back = listing->calm_since > listing->start - HOLD_BACK;
     const struct sim_event *event;
     for (size_t i = 0; !is_held_back && (event = sim_event_at(i)) != NULL; i++) {
         const bool takes_uid = event->kind == SIM_DELIVERY || event->kind == SIM_APPEND ||
                                event->kind == SIM_COPY || event->kind == SIM_SUBMISSION_TO_OUTSIDE;
-        is_held_back = takes_uid && event != placing && event->start <= placing->end &&
-                       event->end + (event->outcome == SIM_DONE && !event->may_do_nothing ? 0 : HOLD_BACK) >=
-                           listing->start;
+        const struct sim_event *held = placing != NULL ? placing : listing;
+        const bool may_leave_gap = event->outcome != SIM_DONE || event->may_do_nothing;
+        const int64_t gap_seen = placing != NULL && placing->end > event->end ? placing->end : event->end;
+        is_held_back = takes_uid && event != placing && event->start <= held->end &&
+                       (may_leave_gap ? gap_seen + HOLD_BACK : event->end) >= listing->start;
     }
     return is_held_back;
+}
+
+/* In profile deferred, new mail gets its UID only while every datacenter responds. */
+static bool may_lack_uid(const struct sim_event *placing, const struct sim_event *listing)
+{
+    return sim_has_profile("lwt") ? sim_may_hold_back(placing, listing)
+                                  : sim_uses(listing, "imap") && !listing->is_calm;
 }
 
 static void judge_absent(const struct life *life, const struct sim_event *listing)
@@ -260,6 +270,17 @@ static const struct sim_item *find_message(const struct sim_event *listing, unsi
     return found;
 }
 
+bool sim_may_have_lost_uid(const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL && event->start < listing->end; i++) {
+        if (sim_starts(event->action, "lose-row")) {
+            return sim_uses(listing, "imap") && sim_has_profile("deferred");
+        }
+    }
+    return false;
+}
+
 static void judge_id(struct life *life, const struct sim_event *listing, const struct sim_item *item)
 {
     for (size_t i = 0; i < life->named.count; i++) {
@@ -269,7 +290,7 @@ static void judge_id(struct life *life, const struct sim_event *listing, const s
             unsigned count;
             const char *id = find_message(first, item->message, &count)->id;
             if (strcmp(id, item->id) != 0 && count_placings(life, listing) == 1 &&
-                count_placings(life, first) == 1) {
+                count_placings(life, first) == 1 && !sim_may_have_lost_uid(listing)) {
                 sim_violation(sim_uses(listing, "imap") ? "uid-changed" : "id-changed", life->person,
                               "%s: m%u has the id %s on %c, and had %s on %c", listing->text, item->message,
                               item->id, 'a' + listing->server, id, 'a' + first->server);

@@ -1,6 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks that nothing is sent twice without one of the causes in docs/tasks/queue.md, or after a hold or a deletion. */
+/*
+ * Checks that nothing is sent twice without one of the causes in docs/tasks/queue.md, or after a hold or a deletion, and
+ * that the queue lists what is still to be sent.
+ */
 #include "simulation/world/history.h"
+
+/* Returns false only if a complete and current listing of the queue lacks ORIGIN's message. */
+static bool may_list(const struct sim_event *listing, const struct sim_event *origin)
+{
+    bool may =
+        !listing->has_all_items || !listing->is_calm || !sim_is_visible(origin, listing, listing->start);
+    for (size_t i = 0; i < listing->items.count; i++) {
+        may |= listing->items.items[i].message == origin->message;
+    }
+    return may;
+}
 
 bool sim_may_be_dequeued(const struct sim_event *origin)
 {
@@ -10,12 +24,7 @@ bool sim_may_be_dequeued(const struct sim_event *origin)
             event->in_force <= origin->start) {
             continue;
         }
-        bool is_taken =
-            !event->has_all_items || !event->is_calm || !sim_is_visible(origin, event, event->start);
-        for (size_t k = 0; k < event->items.count; k++) {
-            is_taken |= event->items.items[k].message == origin->message;
-        }
-        if (is_taken) {
+        if (may_list(event, origin)) {
             return true;
         }
     }
@@ -119,6 +128,19 @@ static void judge_stop(const struct sim_event *arrival, const struct sim_event *
     }
 }
 
+/* A message that is sent later was in the queue. */
+static void judge_listed(const struct sim_event *arrival, const struct sim_event *origin)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if ((event->kind == SIM_QUEUE_LISTING || event->kind == SIM_QUEUE_DELETION) && event->is_complete &&
+            event->end < arrival->start && !may_list(event, origin)) {
+            sim_violation("queue-wrong", origin->people, "%s, but the queue on %c lacked it before",
+                          arrival->text, 'a' + event->server);
+        }
+    }
+}
+
 void sim_judge_queue(void)
 {
     static size_t judged;
@@ -126,13 +148,14 @@ void sim_judge_queue(void)
         if (arrival->kind != SIM_ARRIVAL || arrival->message == 0 || arrival->is_notice) {
             continue;
         }
-        const struct sim_event *origin = sim_origin_of(arrival->message);
+        const struct sim_event *origin = sim_sending_of(arrival->message);
         if (arrival->server != origin->server) {
             sim_reach("sent-by-another-server");
         }
         if (arrival->is_complete && !may_have_frozen(arrival) && !is_after_takeover(arrival)) {
             judge_repetition(judged, origin);
             judge_stop(arrival, origin);
+            judge_listed(arrival, origin);
         }
     }
 }

@@ -113,7 +113,7 @@ static bool may_have_lost_folder(const struct sim_event *delivery, sim_set peopl
 static bool has_cause(const struct sim_event *event, sim_set people)
 {
     if (sim_starts(event->reply, "OK") || sim_starts(event->reply, "452 4.2.2") ||
-        may_be_interrupted(event, people)) {
+        strstr(event->reply, "maxConcurrentRequests") != NULL || may_be_interrupted(event, people)) {
         return true;
     }
     if (sim_starts(event->reply, "-ERR [IN-USE]")) {

@@ -55,7 +55,7 @@ static const struct sim_option options[] = {
 
 static const struct sim_theme themes[] = {
     {"thresholds",
-     "deliver deliver deliver-burst read read watch delete delete delete flag flag move copy append admin-clear restart",
+     "deliver deliver deliver-burst read survey survey watch delete delete delete-several flag mark-several move-several copy-several append admin-clear restart",
      "threshold=1"},
     {0},
 };

@@ -2,7 +2,9 @@
 /* What a run prints. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
+#include <utime.h>
 
 #include "simulation/world/world.h"
 
@@ -62,4 +64,37 @@ struct ph_arena *sim_arena(void)
         ph_arena_init(&arena, 1 << 16);
     }
     return &arena;
+}
+
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+const char *sim_join_words(sim_words *words)
+{
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    if (words->count > 0) {
+        qsort(words->items, words->count, sizeof *words->items, compare_texts);
+    }
+    for (size_t i = 0; i < words->count; i++) {
+        if (i == 0 || strcmp(words->items[i - 1], words->items[i]) != 0) {
+            ph_buf_printf(&text, "%s%s", i > 0 ? " " : "", words->items[i]);
+        }
+    }
+    const char *joined = ph_arena_strdup(sim_arena(), ph_buf_view(&text));
+    ph_buf_fini(&text);
+    ph_array_fini(words);
+    return joined;
+}
+
+const char *sim_write_file(const char *name, const char *text)
+{
+    const time_t date = (SIM_EPOCH - SIM_HOUR) / SIM_SECOND;
+    FILE *file = fopen(name, "w");
+    if (file == NULL || fputs(text, file) < 0 || fclose(file) != 0 ||
+        utime(name, &(struct utimbuf){date, date}) != 0) {
+        sim_abort("cannot write %s", name);
+    }
+    return sim_printf("/proc/self/cwd/%s", name);
 }

@@ -7,7 +7,14 @@
 
 enum { FOCUS_PERCENT = 65, RIVAL_PERCENT = 33, PAST_SECONDS = 65, NUMBER_MAX = 600, ACTIONS_MAX = 256 };
 enum { THEMED_PLANS_PERCENT = 60, THEMED_STEPS_PERCENT = 70, ADDED_USERS_MAX = 30 };
-enum { RELAPSE_PERCENT = 40, RELAPSE_SECONDS_MAX = 80, HEIR_PERCENT = 45 };
+enum { NOTICE_SECONDS = 12, INTERRUPTED_PLANS_PERCENT = 30, INTERRUPTED_STEPS_PERCENT = 35 };
+enum {
+    RELAPSE_PERCENT = 70,
+    RELAPSE_SECONDS_MAX = 80,
+    HEIR_PERCENT = 45,
+    INSISTING_PERCENT = 35,
+    ABSENCE_PERCENT = 20
+};
 enum { AFTER_THE_END = 999 }; /* more writes than a step sends */
 
 /* They write in many stages, so they get more rivals. tools/simulating/sweep.py interrupts them at each write. */
@@ -44,13 +51,15 @@ static const struct sim_option options[] = {
     {"vault_days", &sim_settings.vault_days, "0 0 30"},
     {"preemption", &sim_settings.preemption, "0 4 32"},
     {"digests", &sim_settings.digests, "0 0 1"},
+    {"default_folders", &sim_settings.default_folders, "0 0 0 0 0 1"},
     {"schedule", &sim_settings.schedule, "0"},
     {0},
 };
 
 static const struct sim_theme themes[] = {
-    {"heirs", "remove-user remove-user rename-user-without-alias rename-user add-user forward set set "
-              "create-app-password redirecting-script point-alias create-folder deliver deliver read"},
+    {"heirs",
+     "remove-user remove-user rename-user-without-alias rename-user add-user forward set set "
+     "create-app-password redirecting-script upload-redirecting-script jmap-vacation point-alias create-folder deliver deliver read"},
     {0},
 };
 
@@ -66,6 +75,8 @@ const struct sim_area *const sim_areas[] = {&common,
                                             &sim_fault_area,
                                             &sim_limit_area,
                                             &sim_replica_area,
+                                            &sim_session_area,
+                                            &sim_upkeep_area,
                                             NULL};
 
 /* Declares ROW, and loops over the rows of LIST in all areas. KEY is 0 in the last row of a list. */
@@ -119,6 +130,7 @@ struct drawing {
     const struct sim_theme *theme; /* may be NULL */
     const char *focus;             /* the user whom most steps concern */
     bool has_faults;
+    unsigned interruption_percent;
     unsigned added_users;
     sim_plan *plan;
 };
@@ -203,6 +215,8 @@ static void draw_weights(struct drawing *d)
         has_group[i] = i == SIM_MAIL || sim_chance(&d->random, i == SIM_FAULTS ? 80 : 33);
     }
     d->has_faults = has_group[SIM_FAULTS];
+    d->interruption_percent =
+        d->has_faults && sim_chance(&d->random, INTERRUPTED_PLANS_PERCENT) ? INTERRUPTED_STEPS_PERCENT : 0;
     const struct sim_action *action;
     for (size_t i = 0; i < ACTIONS_MAX && (action = action_at(i)) != NULL; i++) {
         const unsigned percent = action->group == SIM_MAIL ? 100 : action->group == SIM_FAULTS ? 50 : 75;
@@ -245,6 +259,17 @@ static struct sim_step draw_rival(struct drawing *d, const struct sim_step *firs
     return rival;
 }
 
+/* A rival that repeats itself meets many stages of a long step, and the moments until other servers learn of it. */
+static void add_insisting(struct drawing *d, struct sim_step rival)
+{
+    const int64_t gap_ms = INT64_C(4) << sim_below(&d->random, 8);
+    rival.after_write = 0;
+    for (int64_t left = sim_between(&d->random, 4, 10); left > 0; left--) {
+        rival.delay = sim_between(&d->random, 0, 2 * gap_ms) * SIM_MS;
+        add_step(d, rival);
+    }
+}
+
 /* A short fault may hold up the first step or its writes, so that the rivals meet it halfway. */
 static void draw_rivals(struct drawing *d, const struct sim_step *first, bool is_long)
 {
@@ -258,7 +283,10 @@ static void draw_rivals(struct drawing *d, const struct sim_step *first, bool is
     }
     for (int64_t i = 0, count = is_long ? sim_between(&d->random, 1, 3) : 1; i < count; i++) {
         struct sim_step rival = draw_rival(d, first);
-        if (i == 0 && !is_disturbed) {
+        if (is_long && i == 0 && !is_one_of(rival.action, "deliver-bulk deliver-burst") &&
+            sim_chance(&d->random, INSISTING_PERCENT)) {
+            add_insisting(d, rival);
+        } else if (i == 0 && !is_disturbed) {
             add_within(d, rival, is_long);
         } else {
             rival.after_write = 0;
@@ -266,6 +294,17 @@ static void draw_rivals(struct drawing *d, const struct sim_step *first, bool is
             add_step(d, rival);
         }
     }
+}
+
+/* Stops FIRST after one of its first writes. The next step comes when its server has had time to notice. */
+static void draw_interruption(struct drawing *d, const struct sim_step *first)
+{
+    struct sim_step fault = draw_step(d, find_action(draw_from(&d->random, "stall stall stall kill")), 0);
+    fault.server = first->server;
+    fault.words[0] = strcmp(fault.action->name, "kill") == 0 ? "1" : fault.words[0];
+    fault.after_write = (unsigned)sim_between(&d->random, 1, INT64_C(2) << sim_below(&d->random, 3));
+    add_step(d, fault);
+    add_step(d, draw_step(d, draw_action(d, names_user), sim_between(&d->random, 1, 8) * SIM_SECOND));
 }
 
 /* Freezes a rival on another server between two of its writes, so that STEP overtakes it after its checks. */
@@ -294,20 +333,42 @@ static void draw_lapsed_lock(struct drawing *d, struct sim_step *step)
     step->delay = sim_between(&d->random, 14000, 21000) * SIM_MS;
 }
 
+/* Returns the duration of a fault that ends soon by itself, or 0. */
+static int64_t duration_of(const struct sim_step *step)
+{
+    const bool has_seconds =
+        is_fault(step->action) && step->words[0] != NULL && strchr("stI", step->action->words[0]) != NULL;
+    return has_seconds && sim_number(step->words[0]) <= RELAPSE_SECONDS_MAX
+               ? sim_number(step->words[0]) * SIM_SECOND
+               : 0;
+}
+
+/* Adds two steps for one user on SERVER within the next LEFT. Returns what is left of that time. */
+static int64_t add_two_steps(struct drawing *d, unsigned server, int64_t left)
+{
+    for (int i = 0; i < 2; i++) {
+        struct sim_step step =
+            draw_step(d, draw_action(d, names_user), sim_between(&d->random, 0, left / SIM_MS) * SIM_MS);
+        step.server = server;
+        step.words[0] = step.action->words[0] == 'w' ? step.words[0] : d->focus;
+        add_step(d, step);
+        left -= step.delay;
+    }
+    return left;
+}
+
+/* One datacenter acts during FAULT. The other acts once the nodes have noticed its end, and may not know of that yet. */
+static void draw_aftermath(struct drawing *d, const struct sim_step *fault)
+{
+    const int64_t left = add_two_steps(d, fault->server, duration_of(fault));
+    add_step(d, draw_step(d, find_action("deliver"), left + (NOTICE_SECONDS * SIM_SECOND)));
+    (void)add_two_steps(d, 1 - (fault->server % 2), NOTICE_SECONDS * SIM_SECOND);
+}
+
 /* The next fault starts shortly after the end of FIRST, while the servers recover from it. */
 static void draw_relapse(struct drawing *d, const struct sim_step *first)
 {
-    const char unit = first->action->words[0];
-    if ((unit != 's' && unit != 't') || first->words[0] == NULL ||
-        sim_number(first->words[0]) > RELAPSE_SECONDS_MAX) {
-        return;
-    }
-    int64_t left = sim_number(first->words[0]) * SIM_SECOND;
-    for (int i = 0; i < 2; i++) {
-        const int64_t delay = sim_between(&d->random, 0, left / SIM_MS) * SIM_MS;
-        add_step(d, draw_step(d, draw_action(d, names_user), delay));
-        left -= delay;
-    }
+    const int64_t left = add_two_steps(d, sim_below(&d->random, sim_settings.servers), duration_of(first));
     const bool is_same = sim_chance(&d->random, 50);
     struct sim_step next =
         draw_step(d, is_same ? first->action : draw_weighted(d, is_fault), left + draw_delay(&d->random));
@@ -356,6 +417,23 @@ static void draw_heir(struct drawing *d, const char *name)
     add_within(d, step, false);
 }
 
+/* Another server is frozen within a step on the same user, until STEP has freed the name and a new person has mail under it. */
+static void draw_absence(struct drawing *d, struct sim_step step)
+{
+    const unsigned servers = (unsigned)sim_settings.servers;
+    struct sim_step rival = draw_step(d, draw_action(d, names_user), step.delay);
+    rival.words[0] = step.words[0];
+    rival.server = (step.server + 1 + sim_below(&d->random, servers - 1)) % servers;
+    add_step(d, rival);
+    const int64_t scale = INT64_C(2) << sim_below(&d->random, 8);
+    add_step(d, (struct sim_step){
+                    sim_between(&d->random, 0, scale) * SIM_MS, rival.server, find_action("pause"), {"40"}});
+    step.delay = 0;
+    add_step(d, step);
+    add_step(d, (struct sim_step){0, step.server, find_action("add-user"), {step.words[0]}, AFTER_THE_END});
+    add_step(d, (struct sim_step){0, step.server, find_action("deliver"), {step.words[0]}, AFTER_THE_END});
+}
+
 static void draw_episode(struct drawing *d)
 {
     const char *freed = NULL;
@@ -364,6 +442,11 @@ static void draw_episode(struct drawing *d)
     while (d->plan->count < end) {
         struct sim_step step = draw_step(d, draw_action(d, NULL), draw_delay(&d->random));
         const bool is_long = is_one_of(step.action, long_actions);
+        const bool frees_name = is_one_of(step.action, "remove-user rename-user-without-alias");
+        if (d->has_faults && frees_name && sim_chance(&d->random, ABSENCE_PERCENT)) {
+            draw_absence(d, step);
+            continue;
+        }
         if (d->has_faults && sim_settings.servers > 2 && is_one_of(step.action, "fetch") &&
             sim_chance(&d->random, 15)) {
             draw_lapsed_lock(d, &step);
@@ -372,13 +455,15 @@ static void draw_episode(struct drawing *d)
         }
         add_step(d, step);
         if (is_fault(step.action)) {
-            if (d->theme != NULL && sim_chance(&d->random, RELAPSE_PERCENT)) {
-                draw_relapse(d, &step);
+            if (d->theme != NULL && duration_of(&step) > 0 && sim_chance(&d->random, RELAPSE_PERCENT)) {
+                (sim_chance(&d->random, 50) ? draw_relapse : draw_aftermath)(d, &step);
             }
+        } else if (sim_chance(&d->random, d->interruption_percent)) {
+            draw_interruption(d, &step);
         } else if (sim_chance(&d->random, is_long ? 2 * RIVAL_PERCENT : RIVAL_PERCENT)) {
             draw_rivals(d, &step, is_long);
         }
-        freed = is_one_of(step.action, "remove-user rename-user-without-alias") ? step.words[0] : freed;
+        freed = frees_name ? step.words[0] : freed;
         if (freed != NULL && sim_chance(&d->random, HEIR_PERCENT)) {
             draw_heir(d, freed);
             freed = NULL;

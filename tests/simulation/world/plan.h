@@ -84,7 +84,7 @@ struct sim_area {
 
 extern const struct sim_area sim_mail_area, sim_account_area, sim_setting_area, sim_fault_area;
 extern const struct sim_area sim_token_area, sim_storage_area, sim_domain_area;
-extern const struct sim_area sim_limit_area, sim_replica_area;
+extern const struct sim_area sim_limit_area, sim_replica_area, sim_session_area, sim_upkeep_area;
 /* Ends with NULL. */
 extern const struct sim_area *const sim_areas[];
 /* It waits for all steps and faults to end, and lets its word's number of hours pass. */
@@ -118,6 +118,12 @@ void sim_wake_at_write(unsigned server, uint64_t count, struct sim_waiters *wait
 
 /* Returns the latest credential that someone who has had NAME knows, or an earlier one if AGE is not 0. NULL if there is none. */
 const struct sim_event *sim_credential(const char *name, unsigned age);
+/* Logs in as the step's user with the credential of that AGE, and calls USE. */
+void sim_with_client(const struct sim_step *step, const struct sim_protocol *protocol, unsigned age,
+                     void (*use)(struct sim_client *client, const struct sim_step *step));
+enum sim_script { SIM_NO_SCRIPT, SIM_FILING, SIM_REDIRECTING };
+/* Declares that EVENT activates SCRIPT, and returns its text. */
+const char *sim_script_effects(const struct sim_event *event, enum sim_script script);
 const struct sim_event *sim_user_add(unsigned server, const char *name);
 const struct sim_event *sim_user_passwd(unsigned server, const char *name, bool revokes_tokens);
 const struct sim_event *sim_user_resume(unsigned server, const char *name);
@@ -129,6 +135,9 @@ const struct sim_event *sim_user_remove(unsigned server, const char *name);
 void sim_release_holds(unsigned server, const char *name);
 /* Checks the settings of the user NAME, or with NULL those of the site. */
 void sim_audit_settings(unsigned server, const char *name);
+void sim_list_queue(unsigned server);
+/* With the site's `lost_row`, deletes a row of a listing by hand, and runs the repair for it. */
+void sim_lose_row_and_repair(void);
 /* Ends the pauses and soft bounces, so that queued mail reaches its outcome. */
 void sim_resume_destinations(void);
 

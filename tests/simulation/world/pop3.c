@@ -4,7 +4,7 @@
 
 #include "simulation/world/clients.h"
 
-static enum sim_outcome ask(struct sim_client *client, const char *command)
+enum sim_outcome sim_pop3_ask(struct sim_client *client, const char *command)
 {
     sim_link_send(&client->link, command);
     client->reply = sim_link_line(&client->link);
@@ -18,10 +18,10 @@ static enum sim_outcome log_in(struct sim_client *client)
     const struct sim_event *login = client->login;
     if (!sim_link_open(&client->link, login->server, SIM_POP3) ||
         !sim_starts(sim_link_line(&client->link), "+OK") ||
-        ask(client, sim_printf("USER %s", sim_address(login->name))) != SIM_DONE) {
+        sim_pop3_ask(client, sim_printf("USER %s", sim_address(login->name))) != SIM_DONE) {
         return SIM_UNKNOWN;
     }
-    return ask(client, sim_printf("PASS %s", login->source->secret));
+    return sim_pop3_ask(client, sim_printf("PASS %s", login->source->secret));
 }
 
 static enum sim_outcome list_folders(struct sim_client *client)
@@ -33,15 +33,16 @@ static enum sim_outcome list_folders(struct sim_client *client)
 /* An item's `modseq` is its number in the session. */
 static enum sim_outcome list(struct sim_client *client, struct sim_event *listing)
 {
-    const char *rest = ask(client, "UIDL") == SIM_DONE ? sim_link_dotted(&client->link) : NULL;
+    const char *rest = sim_pop3_ask(client, "UIDL") == SIM_DONE ? sim_link_dotted(&client->link) : NULL;
     listing->fetched_from = listing->start;
     listing->start = client->login->start; /* the list is that of the login */
     while (rest != NULL && rest[0] != '\0') {
         char *id;
         const uint64_t number = strtoull(rest, &id, 10);
-        const char *text = ask(client, sim_printf("RETR %llu", (unsigned long long)number)) == SIM_DONE
-                               ? sim_link_dotted(&client->link)
-                               : NULL;
+        const char *text =
+            sim_pop3_ask(client, sim_printf("RETR %llu", (unsigned long long)number)) == SIM_DONE
+                ? sim_link_dotted(&client->link)
+                : NULL;
         if (text == NULL) {
             return SIM_UNKNOWN;
         }
@@ -67,7 +68,7 @@ static enum sim_outcome quit(struct sim_client *client)
                            (sim_cassandra_disturbed_until() <= since ||
                             (sim_is_only_cut_since(since) && !sim_has_profile("lwt")));
     }
-    const enum sim_outcome outcome = ask(client, "QUIT");
+    const enum sim_outcome outcome = sim_pop3_ask(client, "QUIT");
     login->kept_lock &= login->closed_at != SIM_NEVER || outcome == SIM_DONE;
     login->closed_at = sim_now();
     return outcome;
@@ -75,7 +76,7 @@ static enum sim_outcome quit(struct sim_client *client)
 
 bool sim_pop3_mark(struct sim_client *client, const struct sim_item *item)
 {
-    return ask(client, sim_printf("DELE %llu", (unsigned long long)item->modseq)) == SIM_DONE;
+    return sim_pop3_ask(client, sim_printf("DELE %llu", (unsigned long long)item->modseq)) == SIM_DONE;
 }
 
 static enum sim_outcome change(struct sim_client *client, const struct sim_change *what)

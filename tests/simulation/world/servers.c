@@ -13,6 +13,7 @@
 #include "simulation/world/faults.h"
 
 #define RESTART_DELAY (5 * SIM_SECOND)
+#define AFTERMATH (2 * SIM_MINUTE)
 
 static struct server {
     const char *directory;
@@ -62,6 +63,9 @@ static void write_config(unsigned number)
     if (sim_settings.digests != 0) {
         fprintf(file, "problems: {mail_to: [watch@" SIM_OUTSIDE_DOMAIN "]}\n");
     }
+    if (sim_settings.default_folders != 0) {
+        fprintf(file, "mailboxes: {defaults: [Trash]}\n");
+    }
     fprintf(file, "vault: {days: %u}\n", (unsigned)sim_settings.vault_days);
     fprintf(file, "outbound: {mode: relay, relay_host: '203.0.113.25:25', relay_tls: none}\n");
     fprintf(
@@ -70,7 +74,7 @@ static void write_config(unsigned number)
         "  argon2_passes: 1, pbkdf2_iterations: 1000, failures_before_delay: 10000, failures: 1000000}\n");
     fprintf(file, "listeners:\n  - {protocol: jmap, address: '127.0.0.1:80', tls: none}\n");
     fprintf(file, "  - {protocol: admin, address: '" SIM_ADMIN_ADDRESS "', tls: none}\n");
-    const char *const listeners[] = {"smtp:25", "submission:587", "pop3:110",
+    const char *const listeners[] = {"smtp:25", "submission:587", "pop3:110", "managesieve:4190",
                                      sim_has_imap() ? "imap:143" : NULL};
     for (size_t i = 0; i < sizeof listeners / sizeof listeners[0] && listeners[i] != NULL; i++) {
         const char *port = strchr(listeners[i], ':');
@@ -99,6 +103,27 @@ static int run_command(int (*run)(const struct ph_cli_call *call), const char *c
     return run(&call);
 }
 
+/* Long after the last fault, a warning needs a cause in the site or in a change of names. */
+static bool is_needless_warning(const char *line)
+{
+    static const char *const causes[] = {"event=running-as-root",
+                                         "event=start-failed",
+                                         "event=check-found",
+                                         "event=problems-not-mailed",
+                                         " is being re",
+                                         "during the command",
+                                         "before it was sent to Cassandra",
+                                         "timed out assigning a UID",
+                                         "event=peer-unreachable"};
+    bool is_needless = (sim_starts(line, "level=warning") || sim_starts(line, "level=error")) &&
+                       sim_is_calm_since(sim_now() - AFTERMATH) &&
+                       sim_cassandra_incomplete_until() <= sim_now() - AFTERMATH;
+    for (size_t i = 0; is_needless && i < sizeof causes / sizeof causes[0]; i++) {
+        is_needless = strstr(line, causes[i]) == NULL;
+    }
+    return is_needless;
+}
+
 static void take_log_line(const struct sim_process *process, struct ph_bytes bytes)
 {
     const char *line = ph_arena_strdup(sim_arena(), ph_bytes_first(bytes, bytes.len - 1));
@@ -107,7 +132,8 @@ static void take_log_line(const struct sim_process *process, struct ph_bytes byt
     sim_count_log_line(line);
     sim_follow_advice((unsigned)(process->host[0] - 'a'), line);
     sim_show(SIM_SHOW_LOG, "%s %s", process->host, rest != NULL ? rest : line);
-    if (strstr(line, " error=bug") != NULL || strstr(line, " error=corrupt") != NULL) {
+    if (strstr(line, " error=bug") != NULL || strstr(line, " error=corrupt") != NULL ||
+        is_needless_warning(rest)) {
         sim_violation("error-logged", 0, "server %s logs: %s", process->host, rest != NULL ? rest : line);
     }
 }

@@ -96,6 +96,12 @@ void sim_deliver_with(unsigned server, const char *name, const char *second_name
     (void)deliver(server, name, second_name, false, hangup);
 }
 
+const char *sim_sasl_plain(const char *name, const char *secret)
+{
+    const char *plain = sim_printf("%c%s%c%s", 0, sim_address(name), 0, secret);
+    return sim_base64(ph_bytes_of(plain, strlen(sim_address(name)) + strlen(secret) + 2));
+}
+
 void sim_submit(unsigned server, const char *name, const struct sim_event *credential, const char *recipients)
 {
     struct sim_link link;
@@ -104,9 +110,7 @@ void sim_submit(unsigned server, const char *name, const struct sim_event *crede
                                      .name = name, .source = credential});
     const char *reply = greet(&link, server, SIM_SUBMISSION);
     if (sim_starts(reply, "2")) {
-        const size_t len = strlen(sim_address(name)) + strlen(credential->secret) + 2;
-        const char *plain = sim_printf("%c%s%c%s", 0, sim_address(name), 0, credential->secret);
-        reply = ask(&link, sim_printf("AUTH PLAIN %s", sim_base64(ph_bytes_of(plain, len))));
+        reply = ask(&link, sim_printf("AUTH PLAIN %s", sim_sasl_plain(name, credential->secret)));
     }
     if (sim_end(login, outcome_of(reply), reply)) {
         const unsigned message = sim_new_message();

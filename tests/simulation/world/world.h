@@ -16,7 +16,7 @@
 #define SIM_RELAY_ADDRESS 0xCB007119 /* 203.0.113.25 */
 
 enum { SIM_SERVERS_MAX = 4 };
-enum sim_port { SIM_SMTP = 25, SIM_POP3 = 110, SIM_IMAP = 143, SIM_SUBMISSION = 587 };
+enum sim_port { SIM_SMTP = 25, SIM_POP3 = 110, SIM_IMAP = 143, SIM_SUBMISSION = 587, SIM_MANAGESIEVE = 4190 };
 
 /* The first line of a plan. */
 struct sim_settings {
@@ -30,6 +30,7 @@ struct sim_settings {
     uint64_t vault_days;
     uint64_t digests; /* problems are mailed to an outside address */
     uint64_t preemption;
+    uint64_t default_folders;
 };
 
 extern struct sim_settings sim_settings;
@@ -55,6 +56,11 @@ void sim_reach(const char *path);
 void sim_count_log_line(const char *line);
 struct ph_arena *sim_arena(void);
 #define sim_printf(...) ph_arena_printf(sim_arena(), __VA_ARGS__)
+typedef PH_ARRAY(const char *) sim_words;
+/* Returns the distinct words in order, separated by spaces, and frees the array. */
+const char *sim_join_words(sim_words *words);
+/* Returns the full name of a new file in the run's directory. Its date is the same in every run. */
+const char *sim_write_file(const char *name, const char *text);
 
 /* ---- Servers ---- */
 
