@@ -14,6 +14,7 @@
 #include <xxhash.h>
 
 #include "account/address.h"
+#include "account/feed_writes.h"
 #include "account/record_rows.h"
 #include "account/records.h"
 #include "account/state_cache.h"
@@ -22,6 +23,7 @@
 #include "base/mem.h"
 #include "db/cluster.h"
 #include "db/optional.h"
+#include "db/plan_observer.h"
 #include "db/statement_ids.h"
 #include "store/cluster/change_log.h"
 
@@ -38,6 +40,9 @@ enum {
     STORE_SECONDS = 120,  /* between writes of the datacenter's position */
     OUTAGE_SECONDS = 120, /* polls from an older position are paced */
     US_PER_PACED_ROW = 1000,
+    REPEAT_SECONDS =
+        600, /* a removal that is confirmed later than this is repeated, even without a failure */
+    REPEATS_PER_PLAN = 100,
     TIME_DIGITS = 17,
     TEXT_AT = TIME_DIGITS + 3,
 };
@@ -73,6 +78,7 @@ struct ph_change_feed {
     uint64_t stored_us; /* the datacenter's position as last read or written; 0: not read yet */
     uint64_t wide_poll_at_us;
     uint64_t serial;
+    bool has_failed;                  /* the last confirmation */
     PH_ARRAY(struct pending) pending; /* in the order of arrival */
 };
 
@@ -80,6 +86,8 @@ uint64_t ph_change_feed_hash(struct ph_bytes value)
 {
     return XXH3_64bits(value.ptr, value.len) | 1U;
 }
+
+static void name_writes(struct ph_plan *plan, void *ctx);
 
 struct ph_change_feed *ph_change_feed_new(struct ph_db *db, const struct ph_clock *clock,
                                           const struct ph_change_feed_reader *reader)
@@ -89,12 +97,14 @@ struct ph_change_feed *ph_change_feed_new(struct ph_db *db, const struct ph_cloc
     feed->clock = clock;
     feed->reader = *reader;
     pthread_mutex_init(&feed->lock, NULL);
+    ph_db_observe_plans(db, name_writes, feed);
     return feed;
 }
 
 void ph_change_feed_free(struct ph_change_feed **feed)
 {
     if (*feed != NULL) {
+        ph_db_unobserve_plans((*feed)->db, *feed);
         for (size_t i = 0; i < (*feed)->pending.count; i++) {
             free((*feed)->pending.items[i].key);
         }
@@ -234,6 +244,31 @@ void ph_change_feed_skip(struct ph_change_feed *feed, struct ph_bytes key)
     (void)see(feed, key);
 }
 
+static bool is_change(const struct ph_plan_entry *entry)
+{
+    return entry->stmt == PH_STMT_ANNOTATION_PUT_EXPIRING && entry->params[3].i64 == KEPT_SECONDS &&
+           ph_bytes_starts(entry->params[1].bytes, PH_BYTES("#"));
+}
+
+/* Sees every plan of the process. One that is submitted again gets its changes again, with the later time. */
+static void name_writes(struct ph_plan *plan, void *ctx)
+{
+    struct ph_change_feed *feed = ctx;
+    bool is_announced = false;
+    for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
+        is_announced = is_announced || is_change(entry);
+    }
+    for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
+        const char *write = ph_feed_write_describe(feed->db, entry, is_announced, plan->arena);
+        if (write != NULL) {
+            const char *text = ph_arena_printf(plan->arena, "%c/%s", (char)PH_ACCOUNT_WRITE, write);
+            const struct ph_account_change change = {PH_ACCOUNT_WRITE, ph_bytes_str(write),
+                                                     ph_bytes_str(text), true};
+            ph_change_feed_skip(feed, ph_change_feed_add(feed, &change, plan));
+        }
+    }
+}
+
 static bool is_superseded(struct ph_change_feed *feed, const struct pending *pending)
 {
     pthread_mutex_lock(&feed->lock);
@@ -327,7 +362,9 @@ static int advance(struct ph_change_feed *feed, struct pending *pending, struct 
     const struct ph_account_change *change = &pending->change;
     const bool is_announced = is_announcement(change->state);
     const bool is_final = pending->time_us + SECONDS(LATE_SECONDS) < now_us(feed);
-    if (!pending->is_visible || pending->is_caught_up) {
+    if (change->state == PH_ACCOUNT_WRITE) { /* nothing caches its rows, or they are announced too */
+        pending->is_visible = true;
+    } else if (!pending->is_visible || pending->is_caught_up) {
         /* A state that was set and cleared before this process started concerns none of its sessions. */
         const bool is_news = is_announced || (!pending->was_applied && pending->time_us >= feed->started_us);
         uint64_t hash = 0;
@@ -405,6 +442,12 @@ static void add_reads(const struct ph_change_feed *feed, const struct ph_account
     const struct ph_uuid vacations = ph_record_rows_id(PH_RECORD_VACATION_INDEX, name);
     struct ph_bytes local = name;
     struct ph_bytes domain = PH_BYTES("");
+    struct ph_db_read written[PH_FEED_WRITE_READS_MAX];
+    const size_t count =
+        change->state == PH_ACCOUNT_WRITE ? ph_feed_write_reads(feed->db, name, reads->arena, written) : 0;
+    for (size_t i = 0; i < count; i++) {
+        ph_array_push(&reads->list, written[i]);
+    }
     if (!is_announcement(change->state)) {
         add_read(reads, PH_STMT_ANNOTATION_GET, ph_uuid_value(&states),
                  ph_text(ph_arena_bytes(reads->arena, change->text)));
@@ -463,6 +506,30 @@ static int catch_up(struct ph_change_feed *feed, struct ph_arena *arena, struct 
     return result == PH_OK ? apply_rows(feed, &(struct ph_state_rows){0}, err) : result;
 }
 
+/* Repeats the removals among ROWS that are older than UNTIL_US. If one datacenter has purged a tombstone that another never got, a read
+ * of both would bring the row back. So this precedes those reads. */
+static int repeat_removals(struct ph_change_feed *feed, const struct ph_state_rows *rows, uint64_t until_us,
+                           struct ph_error *err)
+{
+    for (size_t i = 0; i < rows->list.count;) {
+        PH_LOCAL_ARENA(arena);
+        struct ph_plan plan;
+        ph_plan_init(&plan, &arena);
+        for (; i < rows->list.count && plan.count < REPEATS_PER_PLAN; i++) {
+            const struct ph_bytes key = rows->list.items[i].key;
+            enum ph_account_state state;
+            struct ph_bytes description;
+            if (time_of(key) < until_us &&
+                ph_account_state_row_parse(ph_bytes_from(key, TEXT_AT), &state, &description) &&
+                state == PH_ACCOUNT_WRITE) {
+                ph_feed_write_repeat(feed->db, description, &plan);
+            }
+        }
+        PH_TRY(plan.count == 0 ? PH_OK : ph_db_apply(feed->db, &plan, err));
+    }
+    return PH_OK;
+}
+
 static struct ph_bytes position_key(const struct ph_change_feed *feed, struct ph_arena *arena)
 {
     return ph_bytes_str(ph_arena_printf(arena, "/position/%lu", (unsigned long)local_datacenter(feed)));
@@ -517,16 +584,19 @@ int ph_change_feed_confirm(struct ph_change_feed *feed, struct ph_error *err)
     pthread_mutex_lock(feed->reader.lock);
     result = result == PH_OK ? resume_position(feed, &rows.arena, err) : result;
     const uint64_t from_us = feed->position_us - SECONDS(LATE_SECONDS);
+    const uint64_t repeat_until_us = feed->has_failed ? UINT64_MAX : time_us - SECONDS(REPEAT_SECONDS);
     pthread_mutex_unlock(feed->reader.lock);
 
     (void)ph_db_set_everywhere(true);
     result = result == PH_OK ? read_from(feed, from_us, &rows, err) : result;
     (void)ph_db_set_everywhere(false);
+    result = result == PH_OK ? repeat_removals(feed, &rows, repeat_until_us, err) : result;
 
     pthread_mutex_lock(feed->reader.lock);
     result = result == PH_OK ? apply_rows(feed, &rows, err) : result;
     result = result == PH_OK ? catch_up(feed, &rows.arena, err) : result;
     result = result == PH_OK ? move_position(feed, time_us, &rows.arena, err) : result;
+    feed->has_failed = result != PH_OK;
     bool is_behind = result != PH_OK;
     for (size_t i = 0; i < feed->pending.count; i++) {
         is_behind = is_behind || feed->pending.items[i].is_remote;

@@ -87,6 +87,20 @@ struct ph_bytes ph_identity_key(struct ph_account_states *states, struct ph_byte
     return present_key(&tenures, arena);
 }
 
+int64_t ph_identity_earliest_ms(struct ph_account_states *states, struct ph_bytes user)
+{
+    enum { CLOCK_ERROR_MS = 5 * 60 * 1000 };
+    PH_LOCAL_ARENA(arena);
+    const struct ph_bytes key = ph_identity_key(states, user, &arena);
+    const uint8_t *hash = key.len == 0 ? NULL : memrchr(key.ptr, '#', key.len);
+    uint64_t given_up_us = 0;
+    const bool is_known = hash != NULL &&
+                          ph_bytes_to_u64(ph_bytes_from(key, (size_t)(hash - key.ptr) + 1), &given_up_us) &&
+                          given_up_us <= ph_account_states_now_us(states);
+    return is_known && given_up_us / 1000 > CLOCK_ERROR_MS ? (int64_t)(given_up_us / 1000) - CLOCK_ERROR_MS
+                                                           : 0;
+}
+
 struct ph_uuid ph_identity_id(struct ph_bytes key)
 {
     return ph_uuid_from_name(PH_BYTES("#account"), key, PH_BYTES("id"));

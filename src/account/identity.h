@@ -27,6 +27,9 @@ struct ph_holder ph_identity_at(struct ph_account_states *states, struct ph_byte
 /* Returns the key of USER, who exists or is about to be added. */
 struct ph_bytes ph_identity_key(struct ph_account_states *states, struct ph_bytes user,
                                 struct ph_arena *arena);
+/* Returns a Unix time in milliseconds before which the account of USER did not exist, or 0. A credential from before it was made for an
+ * earlier holder of the name. It allows for clocks that differ by minutes. */
+int64_t ph_identity_earliest_ms(struct ph_account_states *states, struct ph_bytes user);
 /* Returns the id that operators see. */
 struct ph_uuid ph_identity_id(struct ph_bytes key);
 /* Finds the present name of the account KEY. Returns false if it was removed. Does not check that it ever existed. */

@@ -118,7 +118,8 @@ void ph_name_guard_drop(struct ph_name_guard *guard)
 
 int ph_name_guard_end(struct ph_name_guard *guard, int result, struct ph_error *err)
 {
-    const bool is_refused = result == PH_OK ? !allows(&guard->base) : guard->result != PH_OK;
+    const bool is_refused =
+        result == PH_OK || result == PH_ENOTFOUND ? !allows(&guard->base) : guard->result != PH_OK;
     ph_name_guard_drop(guard);
     return is_refused ? ph_fail(err, PH_EUNKNOWN_OUTCOME, "%s", guard->refusal.text) : result;
 }

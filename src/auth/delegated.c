@@ -93,7 +93,10 @@ int ph_auth_verify_app_password(struct ph_auth *auth, const char *protocol, stru
     if (!ph_app_password_hash(password, hash)) {
         return PH_ENOTFOUND;
     }
-    const struct ph_app_password_use use = {user, hash, protocol, auth->options.clock, out_name};
+    const struct ph_app_password_use use = {
+        user,     hash,
+        protocol, auth->options.clock,
+        out_name, ph_identity_earliest_ms(ph_accounts_states(auth->options.accounts), user)};
     const int result = ph_app_password_check(auth->options.db, &use, err);
     if (result == PH_ENOTFOUND) {
         return result;

@@ -43,6 +43,7 @@ sources = files(
   'uuid.c',
   'wait.c',
   'window.c',
+  'work/retries.c',
   'write_all.c',
 )
 embed = files('embed')

@@ -28,8 +28,9 @@ struct ph_periodic {
 };
 
 struct ph_periodics {
-    atomic_uint finish_ms; /* 0: no limit */
-    pthread_mutex_t lock;  /* taken before that of a job */
+    atomic_uint finish_ms;             /* 0: no limit */
+    atomic_uint_fast64_t finish_by_us; /* 0: no job has begun to finish since the limit was set */
+    pthread_mutex_t lock;              /* taken before that of a job */
     LIST_HEAD(, ph_periodic) jobs;
 };
 
@@ -89,8 +90,7 @@ static void thread_main(void *arg)
     }
     pthread_mutex_unlock(&job->lock);
     if (job->options.finish != NULL) {
-        const unsigned limit_ms = job->list == NULL ? 0 : atomic_load(&job->list->finish_ms);
-        job->finish_by_us = limit_ms == 0 ? 0 : ph_after_ms(limit_ms);
+        job->finish_by_us = ph_periodics_finish_by_us(job->list);
         job->options.finish(job->options.ctx);
     }
 }
@@ -218,6 +218,17 @@ void ph_periodics_free(struct ph_periodics **jobs)
 void ph_periodics_limit_finish(struct ph_periodics *jobs, unsigned limit_ms)
 {
     atomic_store(&jobs->finish_ms, limit_ms);
+}
+
+uint64_t ph_periodics_finish_by_us(struct ph_periodics *jobs)
+{
+    const unsigned limit_ms = jobs == NULL ? 0 : atomic_load(&jobs->finish_ms);
+    uint_fast64_t none = 0;
+    if (limit_ms == 0) {
+        return 0;
+    }
+    (void)atomic_compare_exchange_strong(&jobs->finish_by_us, &none, ph_after_ms(limit_ms));
+    return atomic_load(&jobs->finish_by_us);
 }
 
 static void merge(struct ph_periodic_status *sum, const struct ph_periodic_status *one)

@@ -76,8 +76,10 @@ struct ph_periodic_status {
 struct ph_periodics *ph_periodics_new(void);
 /* All its jobs must have been freed. */
 void ph_periodics_free(struct ph_periodics **jobs);
-/* Gives each `finish` that begins from now on LIMIT_MS. Without this call there is no limit. */
+/* Gives all `finish` functions together LIMIT_MS, from when the next one begins. Without this call there is no limit. */
 void ph_periodics_limit_finish(struct ph_periodics *jobs, unsigned limit_ms);
+/* Returns that deadline for other work at shutdown, and starts the time if need be. Returns 0 if there is none, or JOBS is NULL. */
+uint64_t ph_periodics_finish_by_us(struct ph_periodics *jobs);
 /* Returns the started jobs, sorted by name. Jobs of the same name are merged. JOBS may be NULL. The caller frees the result. */
 struct ph_periodic_status *ph_periodics_list(struct ph_periodics *jobs, size_t *out_count);
 

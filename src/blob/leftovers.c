@@ -8,22 +8,20 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/work/retries.h"
 
 /* Threads mostly wait, for the farthest datacenter. */
-enum { THREADS = 16, WAITING_MAX = 20000, TRIES = 5, FIRST_PAUSE_MS = 200 };
+enum { THREADS = 16, WAITING_MAX = 20000, FIRST_PAUSE_MS = 400, PAUSE_MAX_MS = 60 * 1000 };
 
 struct ph_leftovers {
     struct ph_leftovers_options options;
-    struct ph_jobs *jobs;
+    struct ph_retries *retries;
     atomic_uint_fast64_t logged_second;
     atomic_uint_fast64_t unlogged; /* blobs that were left since then */
-    bool is_closing;
-    bool is_hopeless; /* while closing, one could not be cleared for a reason that holds for all */
 };
 
 struct clearing {
-    struct ph_job job;
+    struct ph_retry retry;
     struct ph_leftovers *owner;
     struct ph_leftover leftover;
 };
@@ -36,9 +34,10 @@ struct awaiting {
 };
 
 /* A line a second: with the link to a datacenter down it is all that is deleted. */
-static void log_left(struct ph_leftovers *leftovers, const struct ph_leftover *leftover,
-                     const struct ph_error *err)
+static void log_left(const struct ph_retry *retry, const struct ph_error *err)
 {
+    struct ph_leftovers *leftovers = ((const struct clearing *)retry)->owner;
+    const struct ph_leftover *leftover = &((const struct clearing *)retry)->leftover;
     const uint64_t second = 1 + ph_mono_ms(&ph_clock_system) / 1000;
     atomic_fetch_add(&leftovers->unlogged, leftover->count);
     if (leftover->count > 0 && atomic_exchange(&leftovers->logged_second, second) != second) {
@@ -52,59 +51,31 @@ static void log_left(struct ph_leftovers *leftovers, const struct ph_leftover *l
     }
 }
 
-static bool is_passing(int result)
+static int attempt(struct ph_retry *retry, struct ph_error *err)
 {
-    return result == PH_EUNAVAILABLE || result == PH_EBUSY || result == PH_EUNKNOWN_OUTCOME;
+    const struct clearing *clearing = (struct clearing *)retry;
+    return clearing->owner->options.clear(clearing->owner->options.ctx, &clearing->leftover, err);
 }
 
-static bool is_set(const bool *flag)
-{
-    return __atomic_load_n(flag, __ATOMIC_RELAXED);
-}
-
-static void run(struct ph_job *job)
-{
-    struct clearing *clearing = (struct clearing *)job;
-    struct ph_leftovers *owner = clearing->owner;
-    struct ph_error err = {0};
-    int result = ph_fail(&err, PH_EUNAVAILABLE, "the server is shutting down");
-    for (unsigned i = 0; i < TRIES && is_passing(result); i++) {
-        bool is_closing = is_set(&owner->is_closing);
-        if (is_closing && (i > 0 || is_set(&owner->is_hopeless))) {
-            __atomic_store_n(&owner->is_hopeless, true, __ATOMIC_RELAXED);
-            break;
-        }
-        if (i > 0) {
-            ph_sleep_ms((unsigned)FIRST_PAUSE_MS << i);
-        }
-        err = (struct ph_error){0};
-        result = owner->options.clear(owner->options.ctx, &clearing->leftover, &err);
-    }
-    if (result != PH_OK) {
-        log_left(owner, &clearing->leftover, &err);
-    }
-    free(clearing);
-}
-
-int ph_leftovers_new(const struct ph_leftovers_options *options, struct ph_leftovers **out_leftovers,
-                     struct ph_error *err)
+struct ph_leftovers *ph_leftovers_new(const struct ph_leftovers_options *options)
 {
     struct ph_leftovers *leftovers = ph_zalloc(sizeof *leftovers);
     leftovers->options = *options;
-    int result = ph_jobs_new(THREADS, WAITING_MAX, "content", &leftovers->jobs, err);
-    if (result != PH_OK) {
-        free(leftovers);
-        return result;
-    }
-    *out_leftovers = leftovers;
-    return PH_OK;
+    leftovers->retries =
+        ph_retries_new(&(struct ph_retries_options){.log = options->log,
+                                                    .name = "content",
+                                                    .threads = THREADS,
+                                                    .bytes_max = WAITING_MAX * sizeof(struct clearing),
+                                                    .pause_ms = FIRST_PAUSE_MS,
+                                                    .pause_max_ms = PAUSE_MAX_MS,
+                                                    .drop = log_left});
+    return leftovers;
 }
 
 void ph_leftovers_free(struct ph_leftovers **leftovers)
 {
     if (*leftovers != NULL) {
-        __atomic_store_n(&(*leftovers)->is_closing, true, __ATOMIC_RELAXED);
-        ph_jobs_free(&(*leftovers)->jobs);
+        ph_retries_free(&(*leftovers)->retries);
         free(*leftovers);
         *leftovers = NULL;
     }
@@ -113,13 +84,8 @@ void ph_leftovers_free(struct ph_leftovers **leftovers)
 void ph_leftovers_now(struct ph_leftovers *leftovers, const struct ph_leftover *leftover)
 {
     struct clearing *clearing = ph_alloc(sizeof *clearing);
-    *clearing = (struct clearing){.job.run = run, .owner = leftovers, .leftover = *leftover};
-    if (ph_jobs_submit(leftovers->jobs, &clearing->job) != PH_OK) {
-        struct ph_error err = {0};
-        (void)ph_fail(&err, PH_EBUSY, "the garbage collection queue is full");
-        log_left(leftovers, leftover, &err);
-        free(clearing);
-    }
+    *clearing = (struct clearing){{.attempt = attempt, .bytes = sizeof *clearing}, leftovers, *leftover};
+    ph_retries_add(leftovers->retries, &clearing->retry, 0);
 }
 
 static void done(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
@@ -155,5 +121,5 @@ void ph_leftovers_unless(struct ph_leftovers *leftovers, struct ph_plan *plan,
 
 unsigned ph_leftovers_waiting(struct ph_leftovers *leftovers)
 {
-    return ph_jobs_waiting(leftovers->jobs);
+    return (unsigned)ph_retries_waiting(leftovers->retries);
 }

@@ -2,15 +2,14 @@
 /*
  * Content that is, or may be, of no more use, on its way out: what cannot be part of the plan that made it so.
  *
- * Threads of its own, of a bounded queue. What fails for the moment is tried again some times; what does not get done
- * (trouble that lasts, a full queue, the end of the process) stays as garbage, of which the log tells.
+ * It has a queue of its own (base/work/retries.h). What is dropped from that stays as garbage, and raises the problem `content-left`.
  *
  * Threads: any.
  */
 #ifndef PH_BLOB_LEFTOVERS_H
 #define PH_BLOB_LEFTOVERS_H
 
-#include "base/jobs.h"
+#include "base/log.h"
 #include "blob/blob_id.h"
 
 struct ph_leftovers;
@@ -31,8 +30,7 @@ struct ph_leftovers_options {
     const struct ph_log *log;
 };
 
-int ph_leftovers_new(const struct ph_leftovers_options *options, struct ph_leftovers **out_leftovers,
-                     struct ph_error *err) PH_MUST_USE;
+struct ph_leftovers *ph_leftovers_new(const struct ph_leftovers_options *options);
 /* Clears what waits, each once, until one cannot be; then ends. */
 void ph_leftovers_free(struct ph_leftovers **leftovers);
 

@@ -31,12 +31,9 @@ static int clear(void *ctx, const struct ph_leftover *leftover, struct ph_error 
 
 static struct ph_leftovers *make(struct clearer *clearer, struct ph_log *log)
 {
-    struct ph_leftovers *leftovers = NULL;
-    struct ph_error err = {0};
     ph_log_init(log, STDERR_FILENO, PH_LOG_KV, PH_LOG_ERROR + 1, &ph_clock_system);
     const struct ph_leftovers_options options = {.clear = clear, .ctx = clearer, .log = log};
-    assert_int_equal(ph_leftovers_new(&options, &leftovers, &err), PH_OK);
-    return leftovers;
+    return ph_leftovers_new(&options);
 }
 
 static void finish_plan(struct ph_leftovers *leftovers, bool is_after, int result)

@@ -15,6 +15,10 @@ size_t ph_db_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max);
  * which also dates conditional writes. Does not block. */
 uint64_t ph_db_message_time_us(struct ph_db *db);
 
+/* Looks for a change of the keyspace's replication (db/cassandra/replication.h). A server calls it every second. *OUT_UNSAFE_US is the
+ * monotonic time at which reads were last found to have been unreliable, or 0: what was cached before that may be wrong. Blocks. */
+int ph_db_poll_replication(struct ph_db *db, uint64_t *out_unsafe_us, struct ph_error *err) PH_MUST_USE;
+
 /* Returns how long one request may take after it is sent, including its retries. 0 on SQLite. */
 unsigned ph_db_request_timeout_ms(const struct ph_db *db);
 

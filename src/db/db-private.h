@@ -58,6 +58,8 @@ struct ph_db_engine {
     /* Finds the last sign of use up to UNTIL_MS, or 0. NULL: the engine has a clock of its own. */
     int (*last_activity)(struct ph_db *db, int64_t until_ms, int64_t *out_ms, struct ph_error *err);
     int (*check_source)(struct ph_db *db, struct ph_error *err); /* evidence.h; NULL: nothing to check */
+    int (*poll_replication)(struct ph_db *db, uint64_t *out_unsafe_us,
+                            struct ph_error *err);                               /* cluster.h; NULL: local */
     size_t (*datacenters)(struct ph_db *db, uint32_t *out_ids, size_t max);      /* NULL: local */
     void (*measure)(struct ph_db *db);                                           /* NULL: nobody is asked */
     int (*skip_numbers)(struct ph_db *db, uint64_t age_s, struct ph_error *err); /* restored.h */
@@ -104,7 +106,9 @@ struct ph_db {
     atomic_bool is_derived_idle; /* optional.h, as the next two */
     atomic_bool is_derived_incomplete;
     atomic_bool wants_derived;
-    atomic_bool allows_deletions; /* optional.h */
+    atomic_bool allows_deletions;                      /* optional.h */
+    void (*observer)(struct ph_plan *plan, void *ctx); /* plan_observer.h */
+    void *_Atomic observer_ctx;                        /* NULL: there is none */
     atomic_uint_fast64_t rounds;
     atomic_uint all_lists_written; /* lists.h */
     atomic_uint lists_written[PH_LIST_PLACES];

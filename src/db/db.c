@@ -15,6 +15,7 @@
 #include "db/evidence.h"
 #include "db/james_tables.h"
 #include "db/optional.h"
+#include "db/plan_observer.h"
 #include "db/restored.h"
 #include "db/sending.h"
 #include "db/separator.h"
@@ -309,9 +310,26 @@ void ph_db_set_write_guard(struct ph_write_guard *guard)
     thread_guard = guard;
 }
 
+void ph_db_observe_plans(struct ph_db *db, ph_plan_observer *observer, void *ctx)
+{
+    if (atomic_load(&db->observer_ctx) == NULL) {
+        db->observer = observer;
+        atomic_store(&db->observer_ctx, ctx);
+    }
+}
+
+void ph_db_unobserve_plans(struct ph_db *db, void *ctx)
+{
+    (void)atomic_compare_exchange_strong(&db->observer_ctx, &ctx, NULL);
+}
+
 void ph_db_submit(struct ph_db *db, struct ph_plan *plan,
                   void (*done)(struct ph_plan *plan, int result, void *ctx), void *ctx)
 {
+    void *observer_ctx = atomic_load(&db->observer_ctx);
+    if (observer_ctx != NULL) {
+        db->observer(plan, observer_ctx);
+    }
     if (thread_lease != NULL) {
         const uint64_t deadline_us = *thread_lease;
         const uint64_t now_us = ph_mono_us(db->clock);
@@ -458,6 +476,13 @@ int ph_db_grace_seconds(struct ph_db *db, uint64_t *out_seconds, struct ph_error
 int ph_db_check_source(struct ph_db *db, struct ph_error *err)
 {
     return db->engine->check_source == NULL ? PH_OK : db->engine->check_source(db, err);
+}
+
+int ph_db_poll_replication(struct ph_db *db, uint64_t *out_unsafe_us, struct ph_error *err)
+{
+    *out_unsafe_us = 0;
+    return db->engine->poll_replication == NULL ? PH_OK
+                                                : db->engine->poll_replication(db, out_unsafe_us, err);
 }
 
 int ph_db_skip_numbers(struct ph_db *db, uint64_t age_s, struct ph_error *err)

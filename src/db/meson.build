@@ -2,6 +2,7 @@
 
 sources = files(
   'cassandra/admission.c',
+  'cassandra/agreement.c',
   'cassandra/cell.c',
   'cassandra/cluster.c',
   'cassandra/cql.c',
@@ -16,6 +17,7 @@ sources = files(
   'cassandra/open.c',
   'cassandra/prepared.c',
   'cassandra/presence.c',
+  'cassandra/replication.c',
   'cassandra/profile.c',
   'cassandra/removals.c',
   'cassandra/request.c',

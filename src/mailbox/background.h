@@ -7,8 +7,8 @@
 #define PH_MAILBOX_BACKGROUND_H
 
 #include "base/log.h"
+#include "base/work/retries.h"
 #include "db/db.h"
-#include "mailbox/retries.h"
 
 struct ph_background {
     struct ph_arena arena;

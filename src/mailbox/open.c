@@ -96,7 +96,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->node.db = options->db;
     mailboxes->node.clock = options->clock;
     mailboxes->node.log = options->log;
-    mailboxes->node.retries = ph_retries_new(options->log);
+    mailboxes->node.retries = ph_retries_new(&(struct ph_retries_options){options->log});
     mailboxes->deletion_turns = ph_turns_new();
     mailboxes->deleter = ph_deleter_new(mailboxes);
     mailboxes->name_locks = mailboxes->caps.has_transactions ? NULL : ph_name_locks_new();

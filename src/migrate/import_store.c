@@ -6,7 +6,7 @@
 #include "base/future.h"
 #include "base/mem.h"
 #include "db/ahead.h"
-#include "mailbox/cluster/mend.h"
+#include "mailbox/cluster/reconcile.h"
 #include "mailbox/maildrop/unique_uidl.h"
 #include "mailbox/message/properties.h"
 #include "mailbox/tree/adopt.h"
@@ -20,6 +20,7 @@
 #include "store/mailbox/import_state.h"
 #include "store/message/id.h"
 #include "store/message/pop3_metadata.h"
+#include "store/message/state.h"
 
 enum { BATCH_MAX = 1024, PIECE_BYTES = 65536 };
 
@@ -134,7 +135,9 @@ static int look_for_begun(struct putting *p, struct item *item, struct ph_error 
     item->is_begun = result == PH_OK && !state.exists;
     item->before.has_flags = false;
     if (result == PH_OK && state.exists && !p->into->is_dry) {
-        result = ph_mend_finish(p->store->mailboxes, &state, item->record.kept.uidl, err);
+        struct ph_suspect suspect = {state.row.message_id, state.row.uid, .uidl = item->record.kept.uidl};
+        result = ph_reconcile(p->store->mailboxes,
+                              &(struct ph_suspects){p->mailbox.id, &suspect, 1, PH_RECONCILE_OVERRIDE}, err);
     }
     return item->is_begun ? PH_ENOTFOUND : result;
 }

@@ -64,6 +64,25 @@ static int guard_names(const struct ph_op_declaration *declaration, struct ph_op
     return PH_OK;
 }
 
+static int run_function(const struct ph_op_declaration *declaration, struct ph_operation *op)
+{
+    const struct ph_admin *admin = op->admin;
+    const bool lacks_datacenter =
+        (declaration->flags & PH_OP_REVOKES) != 0 && ph_db_may_lag(admin->db) &&
+        ph_account_states_confirm(ph_accounts_states(admin->accounts), &(struct ph_error){0}) != PH_OK;
+    const int result = ph_op_function(declaration)(op);
+    if (lacks_datacenter && result == PH_OK) {
+        ph_op_warn(op,
+                   "a datacenter was not reached: the change applies there when it responds, and it may have "
+                   "other credentials");
+    }
+    return lacks_datacenter && result == PH_ENOTFOUND && op->err != NULL
+               ? ph_fail(op->err, PH_EUNAVAILABLE,
+                         "%.150s, but a datacenter was not reached: repeat the command when it responds",
+                         ph_arena_strdup(&op->arena, ph_bytes_str(op->err->text)))
+               : result;
+}
+
 static void redact_answer(struct ph_operation *op, int result)
 {
     if (result == PH_OK) {
@@ -101,7 +120,7 @@ static int run(struct ph_admin *admin, const struct ph_op_declaration *declarati
     result = result == PH_OK ? guard_names(declaration, &op, &guard) : result;
     const uint64_t mark =
         admin->accounts == NULL ? 0 : ph_account_states_mark(ph_accounts_states(admin->accounts));
-    result = result == PH_OK ? ph_op_function(declaration)(&op) : result;
+    result = result == PH_OK ? run_function(declaration, &op) : result;
     result = ph_name_guard_end(&guard, result, err);
     if (result == PH_OK && admin->accounts != NULL) {
         ph_op_warn(&op, ph_guards_warning(admin->accounts, mark));

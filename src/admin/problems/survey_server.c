@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The checks whose result differs between the servers of a cluster. */
 
+#include "account/account_state.h"
+#include "account/lost_writes.h"
 #include "admin/health/backup_state.h"
 #include "admin/health/disk_holders.h"
 #include "admin/health/health.h"
@@ -73,8 +75,28 @@ static bool fails_by_outage(const struct ph_periodic_status *job)
 
 static bool needs_every_datacenter(const struct ph_periodic_status *job)
 {
-    return ph_bytes_has_word(PH_BYTES("account-feed account-resume deleter queue-lanes"),
-                             ph_bytes_str(job->name));
+    return ph_bytes_has_word(
+        PH_BYTES("account-feed account-resume change-retries content deleter queue-lanes"),
+        ph_bytes_str(job->name));
+}
+
+/* The feed's position outlasts a restart. No repair is needed while Cassandra keeps hints. */
+static void report_datacenter(struct ph_survey *survey, const struct ph_periodic_status *job)
+{
+    const struct ph_admin *admin = survey->op->admin;
+    struct ph_arena *arena = &survey->op->arena;
+    const uint64_t now_us = ph_real_us(admin->clock);
+    const uint64_t confirmed_us = ph_account_states_confirmed_us(ph_accounts_states(admin->accounts));
+    const struct ph_problem problem = {
+        PH_PROBLEM_DATACENTER,
+        ph_arena_printf(arena, "a datacenter does not respond: %s", job->last_error.text),
+        .since_us = job->last_success_us};
+    struct ph_problem dated = problem;
+    dated.since_us = confirmed_us < now_us ? confirmed_us : now_us;
+    dated = ph_lost_writes_add_deadline(admin->db, dated, now_us, arena);
+    const bool needs_repair = dated.severity == PH_SEVERITY_CRITICAL ||
+                              dated.since_us + (PH_HINT_WINDOW_SECONDS * UINT64_C(1000000)) < now_us;
+    ph_survey_add(survey, needs_repair ? dated : problem);
 }
 
 /* The driver knows only the local nodes, but the job account-feed reads from every datacenter every ten seconds.
@@ -87,10 +109,7 @@ static bool check_datacenters(struct ph_survey *survey, const struct ph_periodic
             continue;
         }
         if (ph_real_us(survey->op->admin->clock) - job->last_success_us >= DATACENTER_PATIENCE_US) {
-            const char *text = ph_arena_printf(&survey->op->arena, "a datacenter does not respond: %s",
-                                               job->last_error.text);
-            ph_survey_add(survey,
-                          (struct ph_problem){PH_PROBLEM_DATACENTER, text, .since_us = job->last_success_us});
+            report_datacenter(survey, job);
         }
         return true;
     }

@@ -103,6 +103,9 @@ static int run_request(const struct ph_config *config, struct ph_app_schema_requ
                        struct report *report, struct ph_error *err)
 {
     struct ph_db_key_row key_row = {0};
+    if (request.work == PH_APP_SCHEMA_CONFIRM_REPLICATION) { /* the key row cannot be read before it */
+        return ph_app_schema(config, &request, print_finding, report, err);
+    }
     int result = check_key(config, err);
     result = result == PH_OK ? ph_app_encryption_prepare(config, &key_row, err) : result;
     request.keyspace.new_key_row = key_row.is_encrypted ? key_row.text : NULL;
@@ -244,6 +247,7 @@ static const struct {
     {"METADATA_", "denormalize-metadata"},
     {"ACCOUNT_CHANGES",
      "changes of accounts: every server, once a second, and at EACH_QUORUM every ten seconds"},
+    {"ACCOUNT_REDO_", "repeating removals of access: every server, after a link failure"},
     {"ACCOUNT_STATES", "account states and rules: start"},
     {"ACCOUNT_INDEX_", "users, mappings and tokens by domain and by user: administration, total quotas"},
     {"ACCOUNT_MOVE_", "user rename"},
@@ -320,6 +324,24 @@ static int statements(const struct ph_cli_call *call, const struct ph_config *co
     return EX_OK;
 }
 
+static enum ph_app_schema_work work_of(const char *word)
+{
+    static const char *const words[] = {
+        [PH_APP_SCHEMA_CREATE] = "create",
+        [PH_APP_SCHEMA_CHECK] = "check",
+        [PH_APP_SCHEMA_UPGRADE] = "upgrade",
+        [PH_APP_SCHEMA_RESTORED] = "restored",
+        [PH_APP_SCHEMA_FINALIZE] = "finalize",
+        [PH_APP_SCHEMA_STOP_DERIVED] = "stop-derived",
+        [PH_APP_SCHEMA_CONFIRM_REPLICATION] = "confirm-replication",
+    };
+    unsigned work = 0;
+    while (work + 1 < sizeof words / sizeof words[0] && strcmp(words[work], word) != 0) {
+        work++;
+    }
+    return (enum ph_app_schema_work)work;
+}
+
 int ph_cli_schema(const struct ph_cli_call *call)
 {
     struct ph_config *config = NULL;
@@ -332,14 +354,7 @@ int ph_cli_schema(const struct ph_cli_call *call)
     if (strcmp(what, "statements") == 0) {
         code = statements(call, config, &err);
     } else {
-        code = work(call, config,
-                    strcmp(what, "create") == 0         ? PH_APP_SCHEMA_CREATE
-                    : strcmp(what, "check") == 0        ? PH_APP_SCHEMA_CHECK
-                    : strcmp(what, "restored") == 0     ? PH_APP_SCHEMA_RESTORED
-                    : strcmp(what, "finalize") == 0     ? PH_APP_SCHEMA_FINALIZE
-                    : strcmp(what, "stop-derived") == 0 ? PH_APP_SCHEMA_STOP_DERIVED
-                                                        : PH_APP_SCHEMA_UPGRADE,
-                    &err);
+        code = work(call, config, work_of(what), &err);
     }
     ph_config_free(&config);
     return code;

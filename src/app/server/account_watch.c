@@ -12,6 +12,7 @@
 #include "account/domain_settings.h"
 #include "account/identity.h"
 #include "account/listing.h"
+#include "account/lost_writes.h"
 #include "account/name_guard.h"
 #include "account/subject.h"
 #include "account/user_move.h"
@@ -21,9 +22,11 @@
 #include "auth/access.h"
 #include "auth/throttle.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "base/problems.h"
+#include "db/cluster.h"
 #include "mailauth/signer.h"
 #include "mailbox/user/move.h"
 #include "outbound/destination_rules.h"
@@ -40,8 +43,10 @@ struct ph_account_watch {
     struct ph_account_states *states;
     struct ph_support_watch *support;
     struct ph_user_watch users;
+    struct ph_lost_writes lost_writes; /* of the confirmer */
     bool polls;
     bool is_failing;
+    uint64_t unsafe_us; /* of the last change of the replication that dropped the caches */
     struct ph_periodic *job;
     struct ph_periodic *confirmer; /* apart from the polls, which must not wait for another datacenter */
     struct ph_periodic *completer;
@@ -202,9 +207,23 @@ static void recheck(struct ph_account_watch *watch)
     watch->rechecks.count = kept;
 }
 
+/* Until the poll, empty replicas may have answered that users and states do not exist. */
+static int poll_replication(struct ph_account_watch *watch, struct ph_error *err)
+{
+    uint64_t unsafe_us = 0;
+    PH_TRY(ph_db_poll_replication(watch->admin->db, &unsafe_us, err));
+    if (unsafe_us != watch->unsafe_us) {
+        ph_accounts_clear_cache(watch->admin->accounts);
+        PH_TRY(ph_account_states_load(watch->states, err));
+        watch->unsafe_us = unsafe_us;
+    }
+    return PH_OK;
+}
+
 static int poll_store(struct ph_account_watch *watch, struct ph_error *err)
 {
-    const int result = ph_account_states_poll(watch->states, err);
+    int result = poll_replication(watch, err);
+    result = result == PH_OK ? ph_account_states_poll(watch->states, err) : result;
     const bool is_failing = result != PH_OK;
     if (is_failing && !watch->is_failing) {
         struct ph_log_line line;
@@ -224,9 +243,14 @@ static int poll_store(struct ph_account_watch *watch, struct ph_error *err)
 
 static int confirm(void *ctx, struct ph_error *err)
 {
-    const struct ph_account_watch *watch = ctx;
-    return ph_account_states_need_confirming(watch->states) ? ph_account_states_confirm(watch->states, err)
-                                                            : PH_PERIODIC_IDLE;
+    struct ph_account_watch *watch = ctx;
+    if (!ph_account_states_need_confirming(watch->states)) {
+        return PH_PERIODIC_IDLE;
+    }
+    const int result = ph_account_states_confirm(watch->states, err);
+    const int checked = ph_lost_writes_check(&watch->lost_writes, result == PH_OK,
+                                             result == PH_OK ? err : &(struct ph_error){0});
+    return result == PH_OK ? checked : result;
 }
 
 static int complete(void *ctx, struct ph_error *err)
@@ -306,6 +330,7 @@ int ph_account_watch_new(const struct ph_admin *admin, struct ph_account_watch *
     watch->admin = admin;
     watch->states = ph_accounts_states(admin->accounts);
     watch->support = ph_support_watch_new(admin);
+    watch->lost_writes = (struct ph_lost_writes){watch->states, admin->db, admin->clock, admin->log};
     watch->polls = !ph_mailboxes_caps(admin->mailboxes)->sees_all_changes;
     pthread_mutex_init(&watch->lock, NULL);
     watch->job =

@@ -8,6 +8,7 @@
 #include "app/storage/layers.h"
 #include "app/storage/schema.h"
 #include "base/mem.h"
+#include "base/problems.h"
 
 enum { CLOCK_MS_MANY = 500 };
 
@@ -87,8 +88,9 @@ static void check_datacenter(struct ph_doctor *doctor, const struct ph_app_datac
     char remedy[256];
     snprintf(
         remedy, sizeof remedy,
-        "ALTER KEYSPACE %.48s with '%.40s': 3 in its replication, then nodetool repair -full on each node",
-        keyspace, one->name);
+        "add one replica at a time: ALTER KEYSPACE %.48s with '%.40s': %u in its replication, nodetool repair -full "
+        "on each node, then posthouse schema confirm-replication",
+        keyspace, one->name, one->copies + 1);
     if (one->copies < 3) {
         ph_doctor_wrong(
             doctor,
@@ -218,6 +220,14 @@ void ph_doctor_cluster(struct ph_doctor *doctor)
             doctor, "Replicas would be placed in a second datacenter at random.",
             "use ALTER KEYSPACE to switch to NetworkTopologyStrategy; see docs/cluster/datacenters.md",
             "keyspace %.48s uses SimpleStrategy", section->keyspace);
+    }
+    if (topology.change[0] != '\0' && !doctor->is_served) { /* a server says so itself */
+        ph_doctor_wrong(doctor, "New replicas lack older data.",
+                        ph_problem_kinds[PH_PROBLEM_REPLICATION].remedy, "%s", topology.change);
+    } else if (!topology.is_recorded) {
+        ph_doctor_note(doctor,
+                       "the keyspace has not recorded its replication: run posthouse schema upgrade before "
+                       "you add replicas or a datacenter");
     }
     for (size_t i = 0; i < topology.count; i++) {
         is_here = is_here || strcmp(topology.list[i].name, section->local_datacenter) == 0;

@@ -7,14 +7,17 @@
 #include <unistd.h>
 
 #include "app/storage/residency.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "base/plural.h"
 #include "base/text/small_file.h"
+#include "db/cassandra/agreement.h"
 #include "db/cassandra/cassandra.h"
 #include "db/cassandra/derived.h"
 #include "db/cassandra/finalize.h"
 #include "db/cassandra/presence.h"
+#include "db/cassandra/replication.h"
 #include "db/cassandra/restored_tables.h"
 #include "store/account/account_index.h"
 
@@ -287,6 +290,23 @@ static int finalize(struct ph_cql_session *session, const struct ph_config *conf
     return result;
 }
 
+/* Cassandra does not show a client whether a rebuild or a repair is complete. This only catches a datacenter where none has begun. */
+static int confirm_replication(struct ph_cql_session *session, const struct ph_app_schema_request *request,
+                               void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
+                               struct ph_error *err)
+{
+    struct ph_replication_report report;
+    char text[sizeof report.text + 128];
+    bool has_data = request->is_forced;
+    PH_TRY(has_data ? PH_OK : ph_cassandra_has_settings(session, request->keyspace.name, &has_data, err));
+    PH_TRY(has_data ? ph_cassandra_replication_record(session, request->keyspace.name, &report, err)
+                    : ph_cassandra_fail_without_data(session, err));
+    snprintf(text, sizeof text, "recorded, without comparing the replicas, that the data is complete for %s",
+             report.text);
+    each(text, NULL, ctx);
+    return PH_OK;
+}
+
 /* Ends a check that found all required tables. */
 static int verify(struct ph_cql_session *session, const struct ph_app_schema_request *request, void *ctx,
                   struct ph_error *err)
@@ -359,7 +379,11 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
     if (result != PH_OK) {
         return result;
     }
+    ph_cassandra_report_waits(request->advise, ctx);
     switch (request->work) {
+    case PH_APP_SCHEMA_CONFIRM_REPLICATION:
+        result = confirm_replication(session, request, each, ctx, err);
+        break;
     case PH_APP_SCHEMA_CREATE:
         result = ph_cassandra_schema_create(session, &request->keyspace, request->replication,
                                             request->replication_count, &findings, err);
@@ -402,6 +426,7 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
     if (result == PH_OK && request->work == PH_APP_SCHEMA_CHECK && reported == 0) {
         result = verify(session, request, ctx, err);
     }
+    ph_cassandra_report_waits(NULL, NULL);
     ph_schema_findings_free(&findings);
     ph_cql_close(session);
     return result;
@@ -429,38 +454,21 @@ static int ask_cell(struct ph_cql_session *session, const char *text, struct ph_
 static int read_replication(struct ph_cql_session *session, const struct ph_config_cassandra *section,
                             struct ph_app_topology *out, struct ph_error *err)
 {
-    char text[192];
-    struct ph_cql_result *answer = NULL;
-    struct ph_bytes cell;
-    snprintf(text, sizeof text,
-             "SELECT JSON replication FROM system_schema.keyspaces WHERE keyspace_name = '%.48s'",
-             section->keyspace);
-    int result = ask_cell(session, text, &answer, &cell, err);
-    json_t *row = result == PH_OK ? json_loadb((const char *)cell.ptr, cell.len, 0, NULL) : NULL;
-    const char *key = NULL;
-    json_t *value = NULL;
-    json_object_foreach(json_object_get(row, "replication"), key, value)
+    json_auto_t *factors = NULL;
+    const int result =
+        ph_cassandra_replication_get(session, section->keyspace, &factors, &out->is_simple, err);
+    const char *name = NULL;
+    json_t *factor = NULL;
+    json_object_foreach(factors, name, factor)
     {
-        const char *word = json_string_value(value);
-        if (word == NULL) {
-            continue;
+        out->has_more = out->count == PH_APP_DATACENTERS_MAX;
+        if (!out->has_more) {
+            struct ph_app_datacenter *one = &out->list[out->count++];
+            snprintf(one->name, sizeof one->name, "%s", name);
+            one->copies = (unsigned)json_integer_value(factor);
         }
-        if (strcmp(key, "class") == 0) {
-            out->is_simple = strstr(word, "SimpleStrategy") != NULL;
-            continue;
-        }
-        if (out->count == PH_APP_DATACENTERS_MAX) {
-            out->has_more = true;
-            continue;
-        }
-        struct ph_app_datacenter *one = &out->list[out->count++];
-        bool is_plain = strcmp(key, "replication_factor") == 0;
-        snprintf(one->name, sizeof one->name, "%s", is_plain ? section->local_datacenter : key);
-        one->copies = (unsigned)strtoul(word, NULL, 10);
     }
-    json_decref(row);
-    ph_cql_result_free(answer);
-    return result;
+    return result == PH_EINVALID ? ph_fail(err, PH_ENOTFOUND, "no such keyspace") : result;
 }
 
 static void count_nodes(struct ph_cql_session *session, const struct ph_config_cassandra *section,
@@ -485,7 +493,7 @@ static void count_nodes(struct ph_cql_session *session, const struct ph_config_c
 static int compare_clocks(struct ph_cql_session *session, struct ph_app_topology *out, struct ph_error *err)
 {
     struct ph_cql_result *answer = NULL;
-    struct ph_bytes cell;
+    struct ph_bytes cell = {0};
     uint64_t before_us = ph_real_us(&ph_clock_system);
     int result = ask_cell(session, "SELECT toUnixTimestamp(now()) FROM system.local", &answer, &cell, err);
     uint64_t after_us = ph_real_us(&ph_clock_system);
@@ -514,6 +522,12 @@ int ph_app_cassandra_topology(const struct ph_config *config, struct ph_app_topo
     }
     result = read_replication(session, &config->root->cassandra, out_topology, err);
     if (result == PH_OK) {
+        struct ph_replication_report report = {.is_recorded = true};
+        /* The check of the schema reports a datacenter without data. */
+        (void)!ph_cassandra_replication_check(session, config->root->cassandra.keyspace, &report, NULL);
+        out_topology->is_recorded = report.is_recorded;
+        snprintf(out_topology->change, sizeof out_topology->change, "%s",
+                 report.state == PH_REPLICATION_COMPLETE ? "" : report.text);
         count_nodes(session, &config->root->cassandra, out_topology);
         result = compare_clocks(session, out_topology, err);
     }

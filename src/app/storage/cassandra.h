@@ -37,6 +37,7 @@ enum ph_app_schema_work {
     PH_APP_SCHEMA_RESTORED, /* the tables came back from a copy */
     PH_APP_SCHEMA_FINALIZE,
     PH_APP_SCHEMA_STOP_DERIVED,
+    PH_APP_SCHEMA_CONFIRM_REPLICATION,
 };
 
 struct ph_app_schema_request {
@@ -89,7 +90,9 @@ struct ph_app_topology {
     bool is_simple; /* SimpleStrategy: it knows no datacenters, and the one in the list is the local one */
     struct ph_app_datacenter list[PH_APP_DATACENTERS_MAX];
     size_t count;
-    bool has_more; /* the list is incomplete */
+    bool has_more;    /* the list is incomplete */
+    bool is_recorded; /* the keyspace knows for which replication its data is complete */
+    char change[256]; /* describes a change of that which was not confirmed; empty: none */
     char other_datacenter
         [64];         /* one of the cluster that is not in cassandra.allowed_datacenters; empty for none */
     int64_t ahead_ms; /* our clock, before that of the node that answered */

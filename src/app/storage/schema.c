@@ -109,6 +109,10 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
         return ph_fail(err, PH_EINVALID,
                        "a SQLite store has no derived tables to stop: it builds its indexes on first use");
     }
+    if (request->work == PH_APP_SCHEMA_CONFIRM_REPLICATION) {
+        return ph_fail(err, PH_EINVALID,
+                       "schema confirm-replication is for Cassandra, but store.engine is sqlite");
+    }
     if (request->work == PH_APP_SCHEMA_FINALIZE) {
         return finalize_sqlite(config, each, ctx, err);
     }

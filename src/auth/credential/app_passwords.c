@@ -238,7 +238,7 @@ static int compare_hash(const struct ph_app_password_row *row, void *ctx)
 {
     struct check *check = ctx;
     const struct ph_app_password_use *use = check->use;
-    if (row->hash.len != PH_APP_PASSWORD_HASH ||
+    if (row->hash.len != PH_APP_PASSWORD_HASH || row->created_ms < use->earliest_ms ||
         sodium_memcmp(row->hash.ptr, use->hash, row->hash.len) != 0) {
         return PH_OK;
     }

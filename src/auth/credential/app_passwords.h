@@ -53,7 +53,8 @@ struct ph_app_password_use {
     const uint8_t *hash;
     const char *protocol;
     const struct ph_clock *clock; /* NULL: do not record the use */
-    char *out_name; /* NULL, or PH_APP_PASSWORD_NAME_MAX + 1 bytes for the name of the app password */
+    char *out_name;      /* NULL, or PH_APP_PASSWORD_NAME_MAX + 1 bytes for the name of the app password */
+    int64_t earliest_ms; /* an older one is an earlier account's (ph_identity_earliest_ms) */
 };
 /* Returns PH_OK if the user has this app password for this protocol, PH_EDENIED if it is for other protocols, and PH_ENOTFOUND
  * if the user has no such app password. Does not check whether the user may log in. */

@@ -306,7 +306,7 @@ int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_byt
 
 int ph_token_check_user(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
                         struct ph_arena *arena, struct ph_bytes *out_user, struct ph_bytes *out_name,
-                        struct ph_error *err)
+                        int64_t *out_created_ms, struct ph_error *err)
 {
     struct ph_admin_token_row row = {0};
     int result = find_token(db, clock, text, arena, &row, err);
@@ -316,6 +316,7 @@ int ph_token_check_user(struct ph_db *db, const struct ph_clock *clock, struct p
     if (result == PH_OK) {
         *out_user = ph_bytes_from(row.scopes, sizeof OF_USER - 1);
         *out_name = row.name;
+        *out_created_ms = row.created_ms;
     }
     return result;
 }

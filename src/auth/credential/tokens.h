@@ -65,10 +65,10 @@ int ph_token_revoke(struct ph_db *db, struct ph_bytes name, struct ph_error *err
 int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
                    struct ph_arena *arena, struct ph_grant *out_grant, struct ph_bytes *out_name,
                    struct ph_error *err) PH_MUST_USE;
-/* The user whose token TEXT is, and its name, in ARENA. PH_EDENIED as above. */
+/* The user whose token TEXT is, and its name, in ARENA; and when it was made. PH_EDENIED as above. */
 int ph_token_check_user(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
                         struct ph_arena *arena, struct ph_bytes *out_user, struct ph_bytes *out_name,
-                        struct ph_error *err) PH_MUST_USE;
+                        int64_t *out_created_ms, struct ph_error *err) PH_MUST_USE;
 /* What the store has of TEXT. */
 enum { PH_TOKEN_HASH = 32 };
 void ph_token_hash(struct ph_bytes text, uint8_t out_hash[PH_TOKEN_HASH]);

@@ -141,7 +141,7 @@ int ph_cassandra_store_open(const struct ph_cassandra_store_options *options, st
     const struct ph_leftovers_options leftovers = {.clear = clear, .ctx = store, .log = options->log};
     int result = ph_codec_new(&codec, &store->codec, err);
     if (result == PH_OK) {
-        result = ph_leftovers_new(&leftovers, &store->leftovers, err);
+        store->leftovers = ph_leftovers_new(&leftovers);
     }
     *out_store = &store->base;
     if (result != PH_OK) {

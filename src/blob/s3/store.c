@@ -263,7 +263,7 @@ int ph_s3_store_open(const struct ph_s3_store_options *options, struct ph_db *db
         result = ph_codec_new(&codec, &store->codec, err);
     }
     if (result == PH_OK) {
-        result = ph_leftovers_new(&leftovers, &store->leftovers, err);
+        store->leftovers = ph_leftovers_new(&leftovers);
     }
     if (result == PH_OK) {
         result = ask(store, err);

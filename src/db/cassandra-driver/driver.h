@@ -132,6 +132,9 @@ enum ph_cql_type ph_cql_column_type(const struct ph_cql_statement *statement, si
 
 /* ---- Running ---- */
 
+/* While it is on, every prepared SELECT runs at consistency ALL, whatever its settings say. Does not block. */
+void ph_cql_read_all_replicas(struct ph_cql_session *session, bool is_on);
+
 enum { PH_CQL_NULL = -1, PH_CQL_UNSET = -2 };
 struct ph_cql_value {
     const uint8_t *ptr;

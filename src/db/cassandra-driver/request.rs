@@ -251,17 +251,34 @@ fn start(session: &ph_cql_session, what: What, is_serial: bool, may_repeat: bool
     shared.queue.flush();
 }
 
-unsafe fn bind(statement: &ph_cql_statement, values: &[Value], paging: &[u8], timeout_ms: u32) -> What {
+unsafe fn bind(
+    session: &ph_cql_session,
+    statement: &ph_cql_statement,
+    values: &[Value],
+    paging: &[u8],
+    timeout_ms: u32,
+) -> What {
     let paging = if paging.is_empty() { PagingState::start() } else { PagingState::new_from_raw_bytes(paging) };
     let mut prepared = statement.prepared.clone();
     if timeout_ms != 0 {
         prepared.set_request_timeout(Some(Duration::from_millis(timeout_ms.into())));
     }
+    let reads_all = statement.is_read && session.shared.reads_all_replicas.load(Relaxed);
+    if reads_all {
+        prepared.set_consistency(Consistency::All);
+    }
     match prepared.bind(&Borrowed(values)) {
-        Ok(bound) if statement.is_each_quorum_read => What::EachQuorum(bound, paging, statement.repairs_deletions),
+        Ok(bound) if statement.is_each_quorum_read && !reads_all => {
+            What::EachQuorum(bound, paging, statement.repairs_deletions)
+        }
         Ok(bound) => What::One(bound, paging),
         Err(error) => What::Refused(error),
     }
+}
+
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ph_cql_read_all_replicas(session: *mut ph_cql_session, is_on: bool) {
+    unsafe { &*session }.shared.reads_all_replicas.store(is_on, Relaxed);
 }
 
 #[unsafe(no_mangle)]
@@ -277,7 +294,7 @@ pub unsafe extern "C" fn ph_cql_execute(
 ) {
     let _inside = Inside::enter();
     let statement = unsafe { &*statement };
-    let what = unsafe { bind(statement, array(values, value_count), array(paging, paging_len), 0) };
+    let what = unsafe { bind(&*session, statement, array(values, value_count), array(paging, paging_len), 0) };
     start(unsafe { &*session }, what, statement.is_serial, statement.prepared.get_is_idempotent(), Call { done, ctx });
 }
 
@@ -295,7 +312,7 @@ pub unsafe extern "C" fn ph_cql_queue(
 ) {
     let _inside = Inside::enter();
     let statement = unsafe { &*statement };
-    let what = unsafe { bind(statement, array(values, value_count), array(paging, paging_len), timeout_ms) };
+    let what = unsafe { bind(&*session, statement, array(values, value_count), array(paging, paging_len), timeout_ms) };
     queue(unsafe { &*session }, what, statement.is_serial, statement.prepared.get_is_idempotent(), Call { done, ctx });
 }
 

@@ -5,7 +5,7 @@ use std::ffi::{c_char, c_void};
 use std::net::IpAddr;
 use std::num::NonZeroUsize;
 use std::ptr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 
@@ -66,6 +66,7 @@ pub struct Shared {
     pub blocking_timeout: Duration,
     pub queue: Queue,
     pub timestamps: Timestamps,
+    pub reads_all_replicas: AtomicBool,
     under_way: AtomicU64,
     is_closing: Mutex<bool>,
     idle: Condvar,
@@ -252,8 +253,17 @@ fn open(options: &Options) -> Result<ph_cql_session, Failure> {
             let blocking_timeout = wanted.request_timeout.max(BLOCKING_TIMEOUT);
             let (queue, under_way, is_closing, idle) = Default::default();
             let timestamps = Timestamps::new();
-            let shared =
-                Arc::new(Shared { site, remotes, blocking_timeout, queue, timestamps, under_way, is_closing, idle });
+            let shared = Arc::new(Shared {
+                site,
+                remotes,
+                blocking_timeout,
+                queue,
+                timestamps,
+                reads_all_replicas: AtomicBool::new(false),
+                under_way,
+                is_closing,
+                idle,
+            });
             let measured = shared.clone();
             runtime::wait(threads.handle(), async move { timestamps::synchronize(&measured).await });
             threads.handle().spawn(timestamps::keep_synchronized(shared.clone()));

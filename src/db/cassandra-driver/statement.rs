@@ -21,6 +21,7 @@ pub struct ph_cql_statement {
     pub prepared: PreparedStatement,
     /// Consensus decides over it: it is conditional, or reads at a serial level.
     pub is_serial: bool,
+    pub is_read: bool,
     pub is_each_quorum_read: bool,
     pub repairs_deletions: bool,
     params: Vec<u16>,
@@ -96,7 +97,16 @@ impl ph_cql_statement {
         let is_serial = is_conditional || consistency.is_serial();
         let is_each_quorum_read = is_read && consistency == Consistency::EachQuorum;
         let repairs_deletions = settings.repairs_deletions;
-        Ok(ph_cql_statement { prepared, is_serial, is_each_quorum_read, repairs_deletions, params, columns, key })
+        Ok(ph_cql_statement {
+            prepared,
+            is_serial,
+            is_read,
+            is_each_quorum_read,
+            repairs_deletions,
+            params,
+            columns,
+            key,
+        })
     }
 }
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "db/cassandra/cassandra.h"
 #include "db/cassandra/engine.h"
+#include "net/pool.h"
 
 enum { CLOCK_ERROR_US = 1000 };
 
@@ -37,6 +38,26 @@ size_t ph_cassandra_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max)
         count = add_id(out_ids, count, max, nodes[i].datacenter);
     }
     return count;
+}
+
+int ph_cassandra_poll_replication(struct ph_db *db, uint64_t *out_unsafe_us, struct ph_error *err)
+{
+    ph_pool_blocking_begin();
+    const int result =
+        ph_replication_watch_poll(&((struct ph_cassandra *)db)->replication, out_unsafe_us, err);
+    ph_pool_blocking_end();
+    return result;
+}
+
+/* The caller's reads may have been sent before the change was noticed. */
+int ph_cassandra_check_source(struct ph_db *db, struct ph_error *err)
+{
+    uint64_t unsafe_us = 0;
+    PH_TRY(ph_cassandra_poll_replication(db, &unsafe_us, err));
+    return unsafe_us != 0 &&
+                   ph_mono_us(&ph_clock_system) < unsafe_us + (db->request_timeout_ms * UINT64_C(2000))
+               ? ph_fail(err, PH_EUNAVAILABLE, "the keyspace's replication has just been changed: try again")
+               : PH_OK;
 }
 
 int64_t ph_cassandra_clock_offset_us(struct ph_db *db)

@@ -14,6 +14,7 @@
 #include "db/cassandra/cql.h"
 #include "db/cassandra/derived.h"
 #include "db/cassandra/presence.h"
+#include "db/cassandra/replication.h"
 #include "db/db-private.h"
 #include "db/statement_ids.h"
 
@@ -196,6 +197,9 @@ int ph_cassandra_grace_seconds(struct ph_db *db, uint64_t *out_seconds, struct p
 /* Returns how far the clock of Cassandra is ahead of this machine. */
 int64_t ph_cassandra_clock_offset_us(struct ph_db *db);
 size_t ph_cassandra_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max);
+int ph_cassandra_poll_replication(struct ph_db *db, uint64_t *out_unsafe_us,
+                                  struct ph_error *err) PH_MUST_USE;
+int ph_cassandra_check_source(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 
 /* ---- open.c ---- */
 
@@ -208,6 +212,7 @@ struct ph_cassandra {
     struct ph_cassandra_requests requests;
     struct ph_cassandra_disk disk;
     struct ph_cassandra_presence presence;
+    struct ph_replication_watch replication;
     struct ph_cassandra_derived derived;
     struct ph_cassandra_removals *removals;
     struct ph_cassandra_upgrade_watch *upgrade_watch;

@@ -8,14 +8,16 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/local.h"
 #include "base/thread.h"
 #include "db/account_index.h"
+#include "db/cassandra/agreement.h"
 #include "db/cassandra/cql.h"
 #include "db/cassandra/key_row.h"
+#include "db/cassandra/replication.h"
 #include "db/optional.h"
 #include "db/separator.h"
 
-enum { AGREEMENT_LOOKS = 150, AGREEMENT_LOOKS_MAX = 900, AGREEMENT_PAUSE_MS = 200 };
 enum { WHAT_BYTES_MIN = 40, WHAT_BYTES_MAX = 100 };
 
 int ph_cassandra_fail(struct ph_error *err, enum ph_cql_status status, bool is_write, const char *what,
@@ -162,10 +164,9 @@ static int take_profile(struct ph_bytes value, const char *keyspace,
                    keyspace);
 }
 
-int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *name,
-                                 struct ph_cassandra_remembered *out_remembered, struct ph_error *err)
+static int read_settings(struct ph_cql_session *session, const char *name,
+                         struct ph_cassandra_remembered *out_remembered, struct ph_error *err)
 {
-    *out_remembered = (struct ph_cassandra_remembered){0};
     uint64_t on_demand_us = 0;
     char text[320];
     snprintf(
@@ -220,6 +221,42 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
     return result;
 }
 
+/* ROWS is a table, with a WHERE clause or without. */
+static int find_row(struct ph_cql_session *session, const char *keyspace, const char *rows,
+                    enum ph_cql_consistency level, bool *out_is_found, struct ph_error *err)
+{
+    char text[192];
+    struct ph_cql_result *found = NULL;
+    snprintf(text, sizeof text, "SELECT * FROM %s.%s LIMIT 1", keyspace, rows);
+    const int result = ph_cassandra_ask(session, text, level, NULL, 0, &found, err);
+    *out_is_found = result == PH_OK && ph_cql_result_row_count(found) > 0;
+    ph_cql_result_free(found);
+    return result;
+}
+
+int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *name,
+                                 struct ph_cassandra_remembered *out_remembered, struct ph_error *err)
+{
+    struct ph_replication_report replication;
+    bool is_elsewhere = false;
+    *out_remembered = (struct ph_cassandra_remembered){0};
+    PH_TRY(ph_cassandra_replication_check(session, name, &replication, err));
+    out_remembered->has_replication = replication.is_recorded;
+    PH_TRY(read_settings(session, name, out_remembered, err));
+    if (!out_remembered->is_there && !replication.is_recorded) {
+        /* Not the row "profile": the read would repair it, and the next process would take the datacenter for complete. */
+        PH_TRY(find_row(session, name, "settings WHERE name = 'shared_with_james'", PH_CQL_ALL, &is_elsewhere,
+                        err));
+    }
+    return is_elsewhere ? ph_cassandra_fail_without_data(session, err) : PH_OK;
+}
+
+int ph_cassandra_has_settings(struct ph_cql_session *session, const char *keyspace, bool *out_has,
+                              struct ph_error *err)
+{
+    return find_row(session, keyspace, "settings WHERE name = 'profile'", PH_CQL_LOCAL_QUORUM, out_has, err);
+}
+
 int ph_cassandra_setting_put(struct ph_cql_session *session, const char *keyspace, const char *name,
                              const char *value, struct ph_error *err)
 {
@@ -239,59 +276,6 @@ int ph_cassandra_setting_put(struct ph_cql_session *session, const char *keyspac
         ph_cql_result_free(done);
     }
     return result;
-}
-
-/* ---- All nodes know the tables ---- */
-
-struct versions {
-    uint8_t first[16];
-    bool has_first;
-    bool differ;
-    uint64_t sum; /* changes when any node's version does */
-};
-
-/* Adds the rows of TEXT, a column of UUIDs. */
-static void read_versions(struct ph_cql_session *session, const char *text, struct versions *versions)
-{
-    struct ph_cql_result *found = NULL;
-    char error[PH_CQL_ERROR_MAX];
-    if (ph_cql_run(session, text, &found, error) != PH_CQL_OK) {
-        versions->differ = true;
-        return;
-    }
-    for (size_t row = 0; row < ph_cql_result_row_count(found); row++) {
-        const uint8_t *ptr;
-        size_t len;
-        uint64_t start;
-        if (!ph_cql_result_cell(found, row, 0, &ptr, &len) || len != sizeof versions->first) {
-            continue;
-        }
-        if (!versions->has_first) {
-            memcpy(versions->first, ptr, len);
-            versions->has_first = true;
-        }
-        versions->differ |= memcmp(versions->first, ptr, len) != 0;
-        memcpy(&start, ptr, sizeof start);
-        versions->sum += start;
-    }
-    ph_cql_result_free(found);
-}
-
-/* A remote datacenter can be dozens of schema changes late, so the wait goes on while versions change. A node that is down never agrees. */
-void ph_cassandra_await_agreement(struct ph_cql_session *session)
-{
-    uint64_t before = 0;
-    for (unsigned i = 0, unchanged = 0; i < AGREEMENT_LOOKS_MAX && unchanged < AGREEMENT_LOOKS; i++) {
-        struct versions versions = {0};
-        read_versions(session, "SELECT schema_version FROM system.local", &versions);
-        read_versions(session, "SELECT schema_version FROM system.peers", &versions);
-        if (!versions.differ) {
-            return;
-        }
-        unchanged = versions.sum == before ? unchanged + 1 : 0;
-        before = versions.sum;
-        ph_sleep_ms(AGREEMENT_PAUSE_MS);
-    }
 }
 
 /* The name is for who reads it, the number for who compares. */
@@ -326,26 +310,13 @@ int ph_cassandra_finalized_put(struct ph_cql_session *session, const char *keysp
                                     value, err);
 }
 
-/* ROWS is a table, with a WHERE clause or without. */
-static int find_row(struct ph_cql_session *session, const char *keyspace, const char *rows,
-                    bool *out_is_found, struct ph_error *err)
-{
-    char text[192];
-    struct ph_cql_result *found = NULL;
-    snprintf(text, sizeof text, "SELECT * FROM %s.%s LIMIT 1", keyspace, rows);
-    const int result = ph_cassandra_ask(session, text, PH_CQL_LOCAL_QUORUM, NULL, 0, &found, err);
-    *out_is_found = result == PH_OK && ph_cql_result_row_count(found) > 0;
-    ph_cql_result_free(found);
-    return result;
-}
-
 /* Records the key row and the separator, and finalizes the keyspace, unless it already has mailboxes. One that is taken over from James keeps '.',
  * and its mail has no derived rows. */
 static int put_new_settings(struct ph_cql_session *session, struct ph_cassandra_keyspace *keyspace,
                             bool *out_is_finalized, struct ph_error *err)
 {
     bool has_mailboxes = false;
-    int result = find_row(session, keyspace->name, "mailbox", &has_mailboxes, err);
+    int result = find_row(session, keyspace->name, "mailbox", PH_CQL_LOCAL_QUORUM, &has_mailboxes, err);
     *out_is_finalized = result == PH_OK && !has_mailboxes;
     const bool wants_key_row = keyspace->new_key_row != NULL && !keyspace->is_encrypted;
     if (!*out_is_finalized) {
@@ -374,8 +345,8 @@ int ph_cassandra_has_account_index(struct ph_cql_session *session, const char *k
                                    struct ph_error *err)
 {
     return find_row(session, keyspace,
-                    PH_DB_ACCOUNT_INDEX_TABLE " WHERE kind = '" PH_INDEX_COMPLETE "' AND scope = ''", out_has,
-                    err);
+                    PH_DB_ACCOUNT_INDEX_TABLE " WHERE kind = '" PH_INDEX_COMPLETE "' AND scope = ''",
+                    PH_CQL_LOCAL_QUORUM, out_has, err);
 }
 
 /* Marks the account index as complete if there is nothing to put into it. */
@@ -384,7 +355,7 @@ static int begin_account_index(struct ph_cql_session *session, const char *keysp
     static const char *const tables[] = {"user", "rrt", "admintoken"};
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
         bool has_rows = false;
-        const int result = find_row(session, keyspace, tables[i], &has_rows, err);
+        const int result = find_row(session, keyspace, tables[i], PH_CQL_LOCAL_QUORUM, &has_rows, err);
         if (result != PH_OK || has_rows) {
             return result;
         }
@@ -408,6 +379,9 @@ int ph_cassandra_remembered_write(struct ph_cql_session *session,
     int result = ph_cassandra_remembered_read(session, keyspace->name, &remembered, err);
     struct ph_cassandra_keyspace recorded = *keyspace;
     recorded.is_encrypted = remembered.key_row.is_encrypted;
+    if (result == PH_OK && !remembered.has_replication) {
+        result = ph_cassandra_replication_record(session, keyspace->name, NULL, err);
+    }
     if (result == PH_OK && !remembered.has_identity) {
         result = put_identity(session, keyspace->name, err);
     }

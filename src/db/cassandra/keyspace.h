@@ -107,6 +107,7 @@ static inline unsigned ph_cassandra_variant(const struct ph_cassandra_keyspace *
 struct ph_cassandra_remembered {
     bool is_there; /* false: nothing was ever written; the rest is meaningless */
     bool has_identity;
+    bool has_replication; /* the record of replication.h */
     enum ph_cassandra_profile profile;
     bool is_shared;
     bool is_changing;
@@ -121,10 +122,14 @@ struct ph_cassandra_remembered {
     struct ph_cassandra_derived_state derived;
 };
 
-/* PH_EINVALID: there is no keyspace NAME, or it has no table `settings`. PH_ECORRUPT: a profile that is none. */
+/* PH_EINVALID: there is no keyspace NAME, or it has no table `settings`. PH_ECORRUPT: a profile that is none.
+ * PH_EBUSY: the local datacenter has no data yet (replication.h). */
 int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *name,
                                  struct ph_cassandra_remembered *out_remembered,
                                  struct ph_error *err) PH_MUST_USE;
+/* Reads whether a quorum of the local datacenter has the keyspace's profile. */
+int ph_cassandra_has_settings(struct ph_cql_session *session, const char *keyspace, bool *out_has,
+                              struct ph_error *err) PH_MUST_USE;
 int ph_cassandra_remembered_write(struct ph_cql_session *session,
                                   const struct ph_cassandra_keyspace *keyspace,
                                   struct ph_error *err) PH_MUST_USE;
@@ -161,9 +166,6 @@ int ph_cassandra_await(struct ph_cql_session *session, const struct ph_cql_state
 /* What the driver said, as an error: TEXT of STATUS, for what was being done. */
 int ph_cassandra_fail(struct ph_error *err, enum ph_cql_status status, bool is_write, const char *what,
                       const char *text);
-
-/* Waits for schema agreement in all datacenters; the driver waits only for the local one. Gives up after 30 s without progress. */
-void ph_cassandra_await_agreement(struct ph_cql_session *session);
 
 /* Whether a cell of RESULT is TEXT. */
 bool ph_cassandra_cell_is(const struct ph_cql_result *result, size_t row, size_t column, const char *text);

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/thread.h"
+#include "db/cassandra/agreement.h"
 #include "db/cassandra/holds.h"
 #include "db/cassandra/james_tables.h"
 #include "db/cassandra/key_row.h"
@@ -87,6 +88,7 @@ static void close_engine(struct ph_db *db)
     ph_cassandra_requests_drain(&engine->requests);
     ph_cassandra_presence_end(&engine->presence);
     ph_cassandra_prepared_fini(&engine->prepared);
+    ph_replication_watch_fini(&engine->replication);
     ph_cql_close(engine->session);
     ph_cassandra_disk_fini(&engine->disk);
     ph_cassandra_requests_fini(&engine->requests);
@@ -116,6 +118,7 @@ static void close_engine(struct ph_db *db)
         .skip_numbers = skip_numbers, .grace_seconds = ph_cassandra_grace_seconds,                       \
         .lock_out = ph_cassandra_lock_out, .admit_holds = ph_cassandra_admit_holds,                      \
         .find_annotation = ph_cassandra_find_annotation, .key_row_get = ph_cassandra_key_row_get,        \
+        .poll_replication = ph_cassandra_poll_replication, .check_source = ph_cassandra_check_source,    \
         .key_row_replace = ph_cassandra_key_row_replace,                                                 \
     }
 
@@ -238,10 +241,13 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     ph_cassandra_requests_init(&engine->requests, max, options->queue_max != 0 ? options->queue_max : max * 4,
                                driver.request_timeout_ms);
     ph_cassandra_disk_init(&engine->disk);
+    ph_replication_watch_init(&engine->replication, session, &engine->keyspace, options->log);
     pthread_mutex_init(&engine->lock, NULL);
     ph_cond_init(&engine->is_idle);
     ph_db_set_finalized(&engine->db, engine->keyspace.is_shared ? 0 : PH_DB_FINALIZED_AT_CREATION);
     int result = options->leaves_schema ? PH_OK : verify(options, engine, err);
+    uint64_t unsafe_us = 0;
+    result = result == PH_OK ? ph_replication_watch_poll(&engine->replication, &unsafe_us, err) : result;
     if (result == PH_OK && engine->keyspace.is_shared) {
         result =
             ph_cassandra_james_tables_read(session, engine->keyspace.name, &engine->db.james_tables, err);

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/thread.h"
+#include "db/cassandra/agreement.h"
 #include "db/cassandra/presence.h"
 
 /* A table that is larger is estimated by its beginning: partitions lie in the order of their tokens, which are spread evenly. */

@@ -11,6 +11,7 @@
 
 #include "base/jobs.h"
 #include "base/mem.h"
+#include "base/periodic.h"
 #include "base/thread.h"
 #include "db/statement_ids.h"
 #include "net/pool.h"
@@ -326,8 +327,11 @@ int ph_cassandra_removals_new(struct ph_cassandra *engine, struct ph_cassandra_r
 void ph_cassandra_removals_free(struct ph_cassandra_removals **removals)
 {
     if (*removals != NULL) {
+        const struct ph_log *log = (*removals)->engine->log;
+        const uint64_t deadline_us = ph_periodics_finish_by_us(log == NULL ? NULL : log->jobs);
+        const bool is_overdue = deadline_us != 0 && ph_now_us() >= deadline_us;
         pthread_mutex_lock(&(*removals)->lock); /* nothing is passed on behind this */
-        atomic_store(&(*removals)->give_up_ms, now_ms(*removals) + CLOSING_MS);
+        atomic_store(&(*removals)->give_up_ms, now_ms(*removals) + (is_overdue ? 0 : CLOSING_MS));
         pthread_mutex_unlock(&(*removals)->lock);
         close_lane(&(*removals)->first);
         close_lane(&(*removals)->again);

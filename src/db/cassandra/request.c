@@ -385,6 +385,12 @@ bool ph_cassandra_request_send(struct ph_cassandra_request *request)
         finish(request, ph_cassandra_fail_outdated(&err), NULL, &err);
         return false;
     }
+    struct ph_error refusal;
+    if (request->statement->info->role == PH_CQL_ROLE_CONDITIONAL &&
+        ph_replication_watch_allows_consensus(&engine->replication, &refusal) != PH_OK) {
+        finish(request, PH_EUNAVAILABLE, NULL, &refusal);
+        return false;
+    }
     request->item.lane =
         (request->is_bulk ? (unsigned)PH_ADMISSION_BULK : 0U) |
         ((request->is_everywhere || crosses_datacenters(request->statement)) ? (unsigned)PH_ADMISSION_REMOTE

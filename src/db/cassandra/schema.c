@@ -12,6 +12,8 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "db/cassandra/agreement.h"
+#include "db/cassandra/replication.h"
 
 /* ---- What is needed ---- */
 
@@ -467,24 +469,12 @@ int ph_cassandra_schema_check(struct ph_cql_session *session, const struct ph_ca
 
 /* ---- Changing ---- */
 
-static int run(struct ph_cql_session *session, const char *text, struct ph_error *err)
-{
-    char error[PH_CQL_ERROR_MAX];
-    struct ph_cql_result *result = NULL;
-    enum ph_cql_status status = ph_cql_run(session, text, &result, error);
-    if (status != PH_CQL_OK) {
-        return ph_cassandra_fail(err, status, true, text, error);
-    }
-    ph_cql_result_free(result);
-    return PH_OK;
-}
-
 static int run_all(struct ph_cql_session *session, const struct ph_schema_findings *findings,
                    struct ph_error *err)
 {
     int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < findings->count; i++) {
-        result = run(session, findings->list[i].statement, err);
+        result = ph_cassandra_define(session, findings->list[i].statement, err);
     }
     return result;
 }
@@ -522,11 +512,12 @@ int ph_cassandra_schema_add(struct ph_cql_session *session, const struct ph_cass
 
 /* What the keyspace is, if it has been told. */
 static int check_agreement(struct ph_cql_session *session, struct ph_cassandra_keyspace *keyspace,
-                           struct ph_error *err)
+                           bool *out_is_new, struct ph_error *err)
 {
     struct ph_cassandra_remembered remembered;
     struct ph_error absent = {0};
     int result = ph_cassandra_remembered_read(session, keyspace->name, &remembered, &absent);
+    *out_is_new = result == PH_EINVALID;
     if (result == PH_EINVALID) {
         return PH_OK; /* it is new, and has no settings */
     }
@@ -543,9 +534,13 @@ int ph_cassandra_schema_upgrade(struct ph_cql_session *session, const struct ph_
 {
     struct ph_cassandra_keyspace agreed = *keyspace;
     *out_done = (struct ph_schema_findings){0};
-    int result = check_agreement(session, &agreed, err);
+    bool is_new = false;
+    int result = check_agreement(session, &agreed, &is_new, err);
     if (result == PH_OK) {
         result = ph_cassandra_schema_add(session, &agreed, out_done, err);
+    }
+    if (result == PH_OK && is_new) {
+        result = ph_cassandra_replication_record(session, agreed.name, NULL, err);
     }
     return result == PH_OK ? ph_cassandra_remembered_write(session, &agreed, err) : result;
 }
@@ -566,7 +561,7 @@ int ph_cassandra_schema_create(struct ph_cql_session *session, const struct ph_c
         ph_buf_printf(&text, ", '%s': %u", replication[i].datacenter, replication[i].factor);
     }
     ph_buf_str(&text, "} AND durable_writes = true");
-    int result = run(session, ph_buf_cstr(&text), err);
+    int result = ph_cassandra_define(session, ph_buf_cstr(&text), err);
     ph_buf_fini(&text);
     return result == PH_OK ? ph_cassandra_schema_upgrade(session, keyspace, out_done, err) : result;
 }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/periodic.h"
 #include "db/account_index.h"
+#include "db/cassandra/agreement.h"
 #include "db/cassandra/engine.h"
 #include "db/cassandra/schema.h"
 #include "db/optional.h"

@@ -107,7 +107,8 @@ int ph_cassandra_apply_whole(struct ph_db *db, struct ph_plan *plan, struct ph_e
     if (!ph_cassandra_presence_renew(&whole.engine->presence)) {
         return ph_cassandra_fail_outdated(err);
     }
-    int result = build(&whole, plan, err);
+    int result = ph_replication_watch_allows_consensus(&whole.engine->replication, err);
+    result = result == PH_OK ? build(&whole, plan, err) : result;
     if (result == PH_OK) {
         result = run(&whole, plan, err);
     }

@@ -6,6 +6,7 @@
 #include <sodium.h>
 
 #include "account/account_state.h"
+#include "account/identity.h"
 #include "account/last_login.h"
 #include "auth/access.h"
 #include "auth/conn_login.h"
@@ -86,8 +87,13 @@ static int find_owner(const struct ph_jmap *jmap, const struct ph_jmap_credentia
                       struct ph_bytes *out_user, const char **out_credential, struct ph_error *err)
 {
     struct ph_bytes name = {0};
+    int64_t created_ms = 0;
     int result = ph_token_check_user(ph_mailboxes_db(jmap->mailboxes), jmap->clock, token, arena, out_user,
-                                     &name, err);
+                                     &name, &created_ms, err);
+    if (result == PH_OK &&
+        created_ms < ph_identity_earliest_ms(ph_accounts_states(jmap->accounts), *out_user)) {
+        result = ph_fail(err, PH_EDENIED, "the token belongs to an earlier user of that name");
+    }
     result = result == PH_OK ? ph_auth_check_account(jmap->auth, *out_user, err) : result;
     result = result == PH_OK ? ph_access_check(jmap->accounts, *out_user, "jmap", peer, err) : result;
     if (result == PH_OK) {
@@ -133,7 +139,11 @@ static int mark_password(const struct ph_jmap *jmap, struct ph_bytes user, char 
 static int check_app_password(const struct ph_jmap *jmap, struct ph_bytes user, const uint8_t *hash,
                               struct ph_error *err)
 {
-    const struct ph_app_password_use use = {.user = user, .hash = hash, .protocol = "jmap"};
+    const struct ph_app_password_use use = {
+        .user = user,
+        .hash = hash,
+        .protocol = "jmap",
+        .earliest_ms = ph_identity_earliest_ms(ph_accounts_states(jmap->accounts), user)};
     return ph_app_password_check(ph_mailboxes_db(jmap->mailboxes), &use, err);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The background job of the change log. It logs changes again that a reader may have passed before they became visible, and
- * it measures Cassandra's clock. The queue is in memory: it is written out at shutdown, and lost in a crash.
+ * The background jobs of the change log. One logs changes again that a reader may have passed before they became visible, and
+ * one measures Cassandra's clock. The queue is in memory: it is written out at shutdown, and lost in a crash.
  */
 #include <stdlib.h>
 
@@ -9,65 +9,17 @@
 #include "base/mem.h"
 #include "mailbox/changes/log-private.h"
 
-enum { QUEUED_CHANGES_MAX = 500 * 1000, SECOND_US = 1000 * 1000, DELAY_US = 60 * SECOND_US };
+enum { QUEUED_CHANGES_MAX = 500 * 1000, DELAY_MS = 60 * 1000 };
 
 struct ph_change_followup {
-    struct ph_change_followup *next;
+    struct ph_retry retry;
+    struct ph_change_log *log;
     enum ph_change_followup_kind kind;
     struct ph_uuid account;
     uint64_t time_us;
-    uint64_t due_us; /* monotonic */
     size_t count;
     struct ph_change changes[];
 };
-
-/* Called with the lock. */
-static void push(struct ph_change_log *log, struct ph_change_followup *followup, bool is_delayed)
-{
-    struct ph_change_followups *queue = is_delayed ? &log->delayed : &log->immediate;
-    followup->next = NULL;
-    followup->due_us = ph_mono_us(&ph_clock_system) + (is_delayed ? DELAY_US : 0);
-    *(queue->first == NULL ? &queue->first : &queue->last->next) = followup;
-    queue->last = followup;
-    log->queued_changes += followup->count;
-}
-
-/* Returns the next follow-up that is due at NOW_US, or NULL. Called with the lock. */
-static struct ph_change_followup *pop(struct ph_change_log *log, uint64_t now_us)
-{
-    const bool is_due = log->delayed.first != NULL && log->delayed.first->due_us <= now_us;
-    struct ph_change_followups *queue = is_due ? &log->delayed : &log->immediate;
-    struct ph_change_followup *followup = queue->first;
-    if (followup != NULL) {
-        queue->first = followup->next;
-        log->queued_changes -= followup->count;
-    }
-    return followup;
-}
-
-void ph_change_followup_add(struct ph_change_log *log, enum ph_change_followup_kind kind,
-                            const struct ph_uuid *account, uint64_t time_us, const struct ph_change *changes,
-                            size_t count)
-{
-    struct ph_change_followup *followup = ph_zalloc(sizeof *followup + (count * sizeof *changes));
-    followup->kind = kind;
-    followup->account = *account;
-    followup->time_us = time_us;
-    followup->count = count;
-    for (size_t i = 0; i < count; i++) {
-        followup->changes[i] = changes[i];
-        followup->changes[i].is_repeat = true;
-    }
-    pthread_mutex_lock(&log->lock);
-    if (log->queued_changes + count <= QUEUED_CHANGES_MAX) {
-        push(log, followup, kind != PH_FOLLOWUP_SLOW);
-        ph_periodic_wake_at(log->job, followup->due_us);
-    } else {
-        log->dropped_changes += count;
-        free(followup);
-    }
-    pthread_mutex_unlock(&log->lock);
-}
 
 /* Finds out whether a reader's floor can be above the entry. */
 static int check_buried(struct ph_change_log *log, const struct ph_change_followup *followup,
@@ -92,8 +44,10 @@ static int catch_up(struct ph_change_log *log, const struct ph_change_followup *
 
 /* A write with an unknown outcome may be on a single replica, and become visible only after this server has settled it or stopped.
  * So the readers, who may be the first to see it, settle it too. */
-static int perform(struct ph_change_log *log, const struct ph_change_followup *followup, struct ph_error *err)
+static int perform(struct ph_retry *retry, struct ph_error *err)
 {
+    const struct ph_change_followup *followup = (struct ph_change_followup *)retry;
+    struct ph_change_log *log = followup->log;
     bool is_needed = true;
     if (followup->kind == PH_FOLLOWUP_SLOW) {
         PH_TRY(check_buried(log, followup, &is_needed, err));
@@ -105,83 +59,66 @@ static int perform(struct ph_change_log *log, const struct ph_change_followup *f
                      : PH_OK;
 }
 
-/* Called with the lock. */
+void ph_change_followup_add(struct ph_change_log *log, enum ph_change_followup_kind kind,
+                            const struct ph_uuid *account, uint64_t time_us, const struct ph_change *changes,
+                            size_t count)
+{
+    struct ph_change_followup *followup = ph_zalloc(sizeof *followup + (count * sizeof *changes));
+    followup->retry = (struct ph_retry){.attempt = perform, .bytes = count * sizeof *changes};
+    followup->log = log;
+    followup->kind = kind;
+    followup->account = *account;
+    followup->time_us = time_us;
+    followup->count = count;
+    for (size_t i = 0; i < count; i++) {
+        followup->changes[i] = changes[i];
+        followup->changes[i].is_repeat = true;
+    }
+    ph_retries_add(log->followups, &followup->retry, kind == PH_FOLLOWUP_SLOW ? 0 : DELAY_MS);
+}
+
+static void count_dropped(const struct ph_retry *retry, const struct ph_error *cause)
+{
+    const struct ph_change_followup *followup = (const struct ph_change_followup *)retry;
+    (void)cause;
+    atomic_fetch_add(&followup->log->dropped_changes, followup->count);
+}
+
 static void report_dropped(struct ph_change_log *log)
 {
-    if (log->dropped_changes > 0) {
+    const size_t count = atomic_exchange(&log->dropped_changes, 0);
+    if (count > 0) {
         ph_log_event(log->mailboxes->log, PH_LOG_ERROR, "change-log-incomplete",
-                     "%zu delayed changes could not be logged again: JMAP clients may not see them",
-                     log->dropped_changes);
-        log->dropped_changes = 0;
+                     "%zu delayed changes could not be logged again: JMAP clients may not see them", count);
     }
 }
 
-/* Runs what is queued without waiting for its time, until the first failure or until the job is overdue. */
-static void drain(void *ctx)
+/* After a failure, the last measurement stays valid. */
+static int refresh(void *ctx, struct ph_error *err)
 {
-    struct ph_change_log *log = ctx;
-    bool has_failed = false;
-    pthread_mutex_lock(&log->lock);
-    for (struct ph_change_followup *followup = pop(log, UINT64_MAX); followup != NULL;
-         followup = pop(log, UINT64_MAX)) {
-        pthread_mutex_unlock(&log->lock);
-        has_failed = has_failed || ph_periodic_is_overdue(log->job) ||
-                     perform(log, followup, &(struct ph_error){0}) != PH_OK;
-        pthread_mutex_lock(&log->lock);
-        log->dropped_changes += has_failed ? followup->count : 0;
-        free(followup);
-    }
-    report_dropped(log);
-    pthread_mutex_unlock(&log->lock);
-}
-
-/* Called with the lock, which is released in the meantime. */
-static int perform_or_delay(struct ph_change_log *log, struct ph_change_followup *followup,
-                            struct ph_error *err)
-{
-    pthread_mutex_unlock(&log->lock);
-    const int result = perform(log, followup, err);
-    pthread_mutex_lock(&log->lock);
-    if (result == PH_OK) {
-        free(followup);
-    } else {
-        push(log, followup, true);
-    }
-    return result;
-}
-
-/* Refreshes the log or performs one follow-up. */
-static int run(void *ctx, struct ph_error *err)
-{
-    struct ph_change_log *log = ctx;
-    const uint64_t now_us = ph_now_us();
-    int result = PH_PERIODIC_IDLE;
-    if (now_us >= log->refresh_us) {
-        result = ph_change_log_refresh(log, err); /* after a failure, the last measurement stays valid */
-        log->refresh_us = ph_now_us() + DELAY_US;
-        pthread_mutex_lock(&log->lock);
-        report_dropped(log);
-    } else {
-        pthread_mutex_lock(&log->lock);
-        struct ph_change_followup *followup = pop(log, now_us);
-        result = followup == NULL ? result : perform_or_delay(log, followup, err);
-    }
-    const struct ph_change_followup *next =
-        log->immediate.first != NULL ? log->immediate.first : log->delayed.first;
-    ph_periodic_set_next(log->job,
-                         next != NULL && next->due_us < log->refresh_us ? next->due_us : log->refresh_us);
-    pthread_mutex_unlock(&log->lock);
-    return result;
+    report_dropped(ctx);
+    return ph_change_log_refresh(ctx, err);
 }
 
 int ph_change_followup_start(struct ph_change_log *log, struct ph_error *err)
 {
-    log->refresh_us = ph_now_us() + DELAY_US;
+    log->followups = ph_retries_new(
+        &(struct ph_retries_options){.log = log->mailboxes->log,
+                                     .name = "change-retries",
+                                     .bytes_max = QUEUED_CHANGES_MAX * sizeof(struct ph_change),
+                                     .pause_ms = DELAY_MS,
+                                     .drop = count_dropped});
     log->job = ph_periodic_new(&(struct ph_periodic_options){.name = "change-log",
-                                                             .interval_ms = DELAY_US / 1000,
-                                                             .run = run,
-                                                             .finish = drain,
+                                                             .interval_ms = DELAY_MS,
+                                                             .run = refresh,
                                                              .ctx = log,
                                                              .log = log->mailboxes->log});
     return ph_periodic_start(log->job, err);
+}
+
+void ph_change_followup_stop(struct ph_change_log *log)
+{
+    ph_periodic_join(log->job);
+    ph_retries_stop(log->followups);
+    report_dropped(log);
 }

@@ -9,6 +9,7 @@
 
 #include "base/cache.h"
 #include "base/periodic.h"
+#include "base/work/retries.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/unfinished.h"
@@ -25,13 +26,6 @@ enum {
     PH_CHANGE_FINISHED_SLOTS = 1021,
 };
 
-struct ph_change_followup;
-
-struct ph_change_followups {
-    struct ph_change_followup *first;
-    struct ph_change_followup *last;
-};
-
 struct ph_change_log {
     struct ph_mailboxes *mailboxes;
     uint64_t writer;
@@ -41,16 +35,13 @@ struct ph_change_log {
     /* Times of this process's recent entries whose plans succeeded. Their `done` may still be in flight. */
     _Atomic uint64_t finished[PH_CHANGE_FINISHED_SLOTS];
     struct ph_periodic *job;
-    uint64_t refresh_us;  /* monotonic: when the job calls ph_change_log_refresh */
-    pthread_mutex_t lock; /* of the members below */
+    struct ph_retries *followups;
+    atomic_size_t dropped_changes; /* that have not been reported yet */
+    pthread_mutex_t lock;          /* of the members below */
     struct ph_cache owners;
     uint64_t owners_generation;
     uint32_t lanes[PH_CHANGE_LANES_MAX];
     size_t lane_count;
-    struct ph_change_followups immediate;
-    struct ph_change_followups delayed;
-    size_t queued_changes;
-    size_t dropped_changes;
 };
 
 /* ---- log.c ---- */
@@ -87,8 +78,10 @@ enum ph_change_followup_kind {
 void ph_change_followup_add(struct ph_change_log *log, enum ph_change_followup_kind kind,
                             const struct ph_uuid *account, uint64_t time_us, const struct ph_change *changes,
                             size_t count);
-/* Starts the job that runs the queue. Free `job` even after a failure. */
+/* Starts the jobs. Free `job` and `followups` even after a failure. */
 int ph_change_followup_start(struct ph_change_log *log, struct ph_error *err) PH_MUST_USE;
+/* Tries what is queued once more, without waiting for its time. */
+void ph_change_followup_stop(struct ph_change_log *log);
 
 /* ---- window.c ---- */
 

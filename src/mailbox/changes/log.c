@@ -178,6 +178,7 @@ static struct ph_change_log *new_log(struct ph_mailboxes *mailboxes)
 static void free_log(struct ph_change_log *log)
 {
     ph_periodic_free(&log->job);
+    ph_retries_free(&log->followups);
     pthread_mutex_destroy(&log->lock);
     ph_cache_fini(&log->owners);
     free(log);
@@ -208,7 +209,7 @@ void ph_change_log_close(struct ph_mailboxes *mailboxes)
     if (log == NULL) {
         return;
     }
-    ph_periodic_join(log->job);
+    ph_change_followup_stop(log);
     mailboxes->change_log = NULL;
     free_log(log);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "account/lost_writes.h"
 #include "base/mem.h"
 #include "db/optional.h"
 #include "mailbox/changes/log-private.h"
@@ -98,8 +99,9 @@ static int read_position(struct ph_mailboxes *mailboxes, struct ph_bytes owner, 
 {
     struct ph_change_log *log = mailboxes->change_log;
     const struct ph_uuid account = ph_change_log_account(owner);
-    /* `schema restored` finalizes the keyspace again, so that earlier positions no longer match. */
-    const uint64_t seed = ph_db_finalized_us(mailboxes->db) - PH_DB_FINALIZED_AT_CREATION;
+    /* `schema restored` finalizes the keyspace again, so that earlier positions no longer match. Nor do they after a late repair. */
+    const uint64_t seed = ph_db_finalized_us(mailboxes->db) - PH_DB_FINALIZED_AT_CREATION +
+                          ph_lost_writes_repaired_s(ph_mailboxes_account_states(mailboxes));
     const uint32_t account_hash = (uint32_t)XXH3_64bits_withSeed(account.b, sizeof account.b, seed);
     const uint64_t started_us = ph_change_log_now_us(log);
     const uint64_t horizon_us = horizon_at(started_us, account_hash);

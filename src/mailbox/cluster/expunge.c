@@ -27,11 +27,3 @@ int ph_cluster_expunge_replaced(struct ph_mailboxes *mailboxes, const struct ph_
 
 /* The plan stays empty if the expunge of the message has removed the row too. Otherwise the caller must then confirm that no
  * datacenter has the message. */
-int ph_cluster_plan_stale_removal(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                                  const struct ph_uuid *id, bool has_late, struct ph_plan *plan,
-                                  struct ph_error *err)
-{
-    struct ph_db *db = mailboxes->db;
-    PH_TRY(ph_store_pop3_remove_as_seen(db, false, mailbox, id, plan, err));
-    return has_late ? ph_store_pop3_remove_as_seen(db, true, mailbox, id, plan, err) : PH_OK;
-}

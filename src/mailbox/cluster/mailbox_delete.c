@@ -7,6 +7,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/cluster/backend.h"
+#include "mailbox/cluster/reconcile.h"
 #include "mailbox/deleter/deleter.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/tree/mailbox_delete-private.h"
@@ -104,6 +105,7 @@ int ph_cluster_remove_mailbox(struct ph_mailboxes *mailboxes, const struct ph_ma
     PH_TRY(ph_deleter_finish_mailbox(mailboxes, &row->id, err));
     PH_TRY(find_empty(mailboxes, row, err));
     ph_store_mailbox_remove_by_id(&plan, &row->id);
+    ph_reconcile_mark_deleted(mailboxes, &row->id, &plan);
     PH_TRY(ph_mailbox_remove_rows(mailboxes, row, &plan, err));
     /* After any other failure, the last step of the deletion looks again. */
     if (find_empty(mailboxes, row, &(struct ph_error){0}) == PH_ECONFLICT) {

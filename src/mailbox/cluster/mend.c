@@ -5,12 +5,8 @@
 
 #include "base/mem.h"
 #include "db/statement_ids.h"
-#include "mailbox/email/email_index.h"
-#include "mailbox/listener.h"
-#include "mailbox/maildrop/unique_uidl.h"
 #include "mailbox/message/expunge_log.h"
 #include "store/message/id.h"
-#include "store/message/pop3_metadata.h"
 
 struct mending {
     const struct ph_news_item *listed;
@@ -187,63 +183,6 @@ int ph_mend_find_unlisted(struct ph_mailboxes *mailboxes, const struct ph_messag
         at == 0 ? PH_OK : ph_db_query_each(mailboxes->db, reads, at, NULL, note_unlisted, looks, err);
     free(reads);
     free(looks);
-    return result;
-}
-
-int ph_mend_list(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth, struct ph_plan *plan,
-                 struct ph_error *err)
-{
-    struct ph_number_slots slots;
-    struct ph_message_row row = truth->row;
-    row.kept = &truth->kept;
-    ph_store_message_id_add(plan, &row, &slots);
-    ph_email_index_add(mailboxes, plan, &row);
-    *slots.uid = ph_i64((int64_t)row.uid);
-    *slots.modseq =
-        truth->has_modseq && !mailboxes->caps.assigns_uids_on_read ? ph_i64((int64_t)row.modseq) : ph_null();
-    const struct ph_news_item item = {.id = row.message_id, .uid = row.uid};
-    return ph_mend_announce(mailboxes, &row.mailbox_id, &item, 1, plan, err);
-}
-
-static int add_to_maildrop(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth,
-                           struct ph_bytes uidl, struct ph_plan *plan, struct ph_error *err)
-{
-    struct ph_message_row row = truth->row;
-    struct ph_bytes shown = {NULL, 0};
-    int result = ph_store_pop3_metadata_uidl(mailboxes->db, &row.mailbox_id, &row.message_id, plan->arena,
-                                             &shown, err);
-    if (result == PH_ENOTFOUND || (result == PH_OK && uidl.len > 0 && shown.len == 0)) {
-        const struct ph_message_kept kept = {.uidl = uidl};
-        row.kept = &kept;
-        row.is_late = mailboxes->caps.has_floors; /* one may have passed it meanwhile */
-        result = ph_unique_uidl_check(mailboxes, &row, plan, err);
-        if (result == PH_OK) {
-            ph_email_index_add(mailboxes, plan, &row);
-            ph_listeners_added(plan, &row);
-        }
-    }
-    return result;
-}
-
-int ph_mend_finish(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth, struct ph_bytes uidl,
-                   struct ph_error *err)
-{
-    struct ph_arena arena;
-    struct ph_plan plan;
-    bool is_unlisted;
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    int result = ph_mend_find_unlisted(mailboxes, truth, 1, &is_unlisted, err);
-    if (result == PH_OK && is_unlisted) {
-        result = ph_mend_list(mailboxes, truth, &plan, err);
-    }
-    if (result == PH_OK) {
-        result = add_to_maildrop(mailboxes, truth, uidl, &plan, err);
-    }
-    if (result == PH_OK && plan.count > 0) {
-        result = ph_db_apply(mailboxes->db, &plan, err);
-    }
-    ph_arena_fini(&arena);
     return result;
 }
 

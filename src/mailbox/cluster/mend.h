@@ -26,14 +26,6 @@ int ph_mend_plan_unlist(struct ph_mailboxes *mailboxes, const struct ph_uuid *ma
 int ph_mend_find_unlisted(struct ph_mailboxes *mailboxes, const struct ph_message_state *states, size_t count,
                           bool *out_is_unlisted, struct ph_error *err) PH_MUST_USE;
 
-/* Adds to PLAN the row of that list, as TRUTH has it. */
-int ph_mend_list(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth, struct ph_plan *plan,
-                 struct ph_error *err) PH_MUST_USE;
-
-/* Writes what the list and the maildrop lack of TRUTH; also its UIDL (empty: none), of which a repair knows nothing. */
-int ph_mend_finish(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth, struct ph_bytes uidl,
-                   struct ph_error *err) PH_MUST_USE;
-
 /* For PLAN, which mends the rows of CHANGED: by a mark or a MODSEQ all nodes find that what they know of the mailbox is out of date. */
 int ph_mend_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                      const struct ph_news_item *changed, size_t count, struct ph_plan *plan,

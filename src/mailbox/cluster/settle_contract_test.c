@@ -9,11 +9,13 @@
 
 #include <cmocka.h>
 
+#include "mailbox/cluster/reconcile.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/removal.h"
 #include "mailbox/message/unfinished.h"
 #include "mailbox/test_nodes.h"
 #include "store/message/id.h"
+#include "store/message/state.h"
 #include "store/message/view.h"
 
 #define STAGE(name) (1U << PH_STAGE_##name)
@@ -128,8 +130,11 @@ static void a_repair_that_finds_a_delivery_lists_it_everywhere(void **state)
 {
     struct ph_test_nodes *f = *state;
     const struct ph_uuid id = add_unlisted(f, NULL);
-    struct ph_message_state row = primary_row(f, &id);
-    assert_int_equal(ph_unfinished_complete(f->mail.mailboxes, &row, 1, &f->err), PH_OK);
+    struct ph_suspect suspect = {id};
+    struct ph_suspects suspects = {f->inbox.id, &suspect, 1, PH_RECONCILE_MAY_WAIT};
+    assert_int_equal(ph_reconcile(f->mail.mailboxes, &suspects, &f->err), PH_OK);
+    assert_true((suspect.found & PH_FAULT_MISSING_MAILDROP) != 0);
+    assert_int_equal(suspect.left, 0);
     expect_listed(f, 2, 0);
 }
 

@@ -156,7 +156,7 @@ static void drain(void *ctx)
     const uint64_t end_us = ph_after_ms(CLOSING_MS);
     (void)ph_db_set_bulk(true);
     pthread_mutex_lock(&deleter->lock);
-    while (deleter->queue.count > 0 && ph_now_us() < end_us &&
+    while (deleter->queue.count > 0 && ph_now_us() < end_us && !ph_periodic_is_overdue(deleter->job) &&
            run_first(deleter, &(struct ph_error){0}) == PH_OK) {
     }
     pthread_mutex_unlock(&deleter->lock);

@@ -18,7 +18,7 @@
 
 #include "base/mem.h"
 #include "base/thread.h"
-#include "mailbox/retries.h"
+#include "base/work/retries.h"
 #include "mailbox/uid_policy.h"
 #include "net/pool.h"
 #include "store/mailbox/counter.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The first import into a mailbox builds its UIDL index from one listing of the maildrop. Only imports read the index, so it
- * expires and expunges leave it alone. Without the table, the plan's statement scans the maildrop instead.
+ * The first import into a mailbox builds its UIDL index from one listing of the maildrop. Only imports and repairs read the index,
+ * so expunges leave it alone. Without the table, the plan's statement scans the maildrop instead.
  */
 #include "mailbox/maildrop/unique_uidl.h"
 
@@ -17,7 +17,6 @@ enum {
     COMPLETE_SECONDS = 30 * 86400,
     /* Until the keyspace is finalized, an older release may import UIDLs without indexing them. */
     UNTRUSTED_SECONDS = 600,
-    HINT_SECONDS = COMPLETE_SECONDS + 86400,
     HINTS_PER_PLAN = 1000,
 };
 
@@ -33,7 +32,7 @@ static int write_hints(struct ph_db *db, const struct ph_uuid *mailbox, const st
     for (size_t i = first; i < uidls->count && i < first + HINTS_PER_PLAN; i++) {
         const struct ph_pop3_uidl *uidl = &uidls->list[i];
         ph_store_uidl_index_put(&plan, mailbox, ph_bytes_str(uidls->text + uidl->offset),
-                                &entries[uidl->entry].message_id, HINT_SECONDS);
+                                &entries[uidl->entry].message_id);
     }
     if (first + HINTS_PER_PLAN > uidls->count) {
         ph_store_uidl_index_mark_complete(&plan, mailbox, complete_seconds);
@@ -126,7 +125,7 @@ int ph_unique_uidl_check(struct ph_mailboxes *mailboxes, struct ph_message_row *
         kept->uidl = (struct ph_bytes){NULL, 0};
         row->kept = kept;
     } else if (result == PH_OK) {
-        ph_store_uidl_index_put(plan, &row->mailbox_id, row->kept->uidl, &row->message_id, HINT_SECONDS);
+        ph_store_uidl_index_put(plan, &row->mailbox_id, row->kept->uidl, &row->message_id);
         row->is_uidl_checked = true;
     }
     return result;

@@ -172,7 +172,14 @@ static int judge_missing(struct ph_mailboxes *mailboxes, const struct ph_message
             return ph_fail(err, PH_EUNAVAILABLE, "message %s: its content has not been replicated here yet",
                            text);
         }
-        return ph_fail(err, PH_ECORRUPT, "message %s: its content is missing", text);
+        /* Only an answer of every datacenter shows that none has it. */
+        const bool was_everywhere = ph_db_set_everywhere(true);
+        result = ph_db_may_lag(mailboxes->db)
+                     ? ph_store_imap_uid_get(mailboxes->db, &row->message_id, &row->mailbox_id, &now, err)
+                     : PH_OK;
+        (void)ph_db_set_everywhere(was_everywhere);
+        return result == PH_OK ? ph_fail(err, PH_ECORRUPT, "message %s: its content is missing", text)
+                               : result;
     }
     return result;
 }

@@ -6,10 +6,7 @@
  * because the plan's entry is not marked as done. A plan that was killed before it had an entry has changed nothing that clients
  * see. The scrub is the last resort.
  *
- * An expunge removes a message's listing rows in one atomic batch, and its primary row afterwards. So an interrupted expunge leaves
- * a primary row without listings, and so does an interrupted delivery. Only the expunge leaves a tombstone. Cassandra does not show
- * tombstones, so the maildrop row is written again with the timestamp of the primary row: if it stays invisible, the message was
- * deleted. That works for gc_grace_seconds.
+ * mailbox/cluster/listing_rules.h decides what each message needs.
  *
  * Threads: any.
  */
@@ -17,17 +14,11 @@
 #define PH_MAILBOX_MESSAGE_UNFINISHED_H
 
 #include "mailbox/news.h"
-#include "store/message/state.h"
 
 enum {
     PH_UNFINISHED_DELAY_MS = 200,            /* from a failed write to the first attempt to complete it */
     PH_UNFINISHED_LATE_WRITE_MS = 60 * 1000, /* by then, a write that timed out has been applied or dropped */
 };
-
-/* Removes those of COUNT primary rows of one mailbox whose expunge was interrupted, and clears their `exists`. A message whose
- * delivery was interrupted gets all its listing rows. Blocks. */
-int ph_unfinished_complete(struct ph_mailboxes *mailboxes, struct ph_message_state *states, size_t count,
-                           struct ph_error *err) PH_MUST_USE;
 
 /* A write of some messages in one mailbox that may have been applied in part. */
 struct ph_unfinished {

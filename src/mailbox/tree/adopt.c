@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "account/account_state.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
@@ -74,6 +75,8 @@ static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_erro
                       &(struct ph_feed_name){PH_FEED_CREATED, a->row.name, {0}});
     } else if (takes_over) {
         ph_store_mailbox_set_uid_validity(&plan, &a->row);
+        ph_account_announce_with(ph_mailboxes_account_states(a->mailboxes), &plan,
+                                 PH_ACCOUNT_VALIDITY_CHANGED, a->row.user);
     }
     result = result != PH_OK || a->exists ? result
                                           : ph_note_name_change(a->mailboxes, a->row.user, &a->row.id,
@@ -129,6 +132,8 @@ int ph_mailbox_renew_uid_validity(struct ph_mailboxes *mailboxes, struct ph_mail
         row.uid_validity = mailbox->uid_validity + 1;
     }
     ph_store_mailbox_replace_uid_validity(&plan, &row, mailboxes->caps.has_transactions);
+    ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VALIDITY_CHANGED,
+                             row.user);
     const int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_path_cache_drop(mailboxes->paths, &row);
     ph_shares_forget(mailboxes);

@@ -101,6 +101,9 @@ void ph_mailboxes_note_change(struct ph_mailboxes *mailboxes, enum ph_account_st
         ph_scripts_note_change(mailboxes, user);
     } else if (state == PH_ACCOUNT_RIGHTS_CHANGED) {
         ph_shares_forget(mailboxes);
+    } else if (state == PH_ACCOUNT_VALIDITY_CHANGED) {
+        ph_path_cache_clear(mailboxes->paths);
+        ph_shares_forget(mailboxes);
     } else if (state == PH_ACCOUNT_VACATION_CHANGED) {
         ph_vacation_forget_cached(mailboxes);
     } else if (state == PH_ACCOUNT_QUOTA_CHANGED) {

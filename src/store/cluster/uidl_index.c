@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/uidl_index.h"
 
+#include "base/local.h"
 #include "db/ahead.h"
 #include "db/statement_ids.h"
 
@@ -31,11 +32,24 @@ int ph_store_uidl_index_get(struct ph_db *db, const struct ph_uuid *mailbox, str
     return result;
 }
 
+int ph_store_uidl_index_find(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *message,
+                             struct ph_arena *arena, struct ph_bytes *out_uidl, struct ph_error *err)
+{
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
+    PH_TRY(
+        ph_db_query(db, &rows, err, PH_STMT_UIDL_INDEX_FIND, ph_uuid_value(mailbox), ph_uuid_value(message)));
+    const int result = ph_rows_next(rows, err);
+    struct ph_bytes uidl;
+    *out_uidl = result == 1 && ph_row_bytes(rows, 0, &uidl) ? ph_arena_bytes(arena, uidl)
+                                                            : (struct ph_bytes){NULL, 0};
+    return result < 0 ? result : PH_OK;
+}
+
 void ph_store_uidl_index_put(struct ph_plan *plan, const struct ph_uuid *mailbox, struct ph_bytes uidl,
-                             const struct ph_uuid *message, unsigned ttl_seconds)
+                             const struct ph_uuid *message)
 {
     ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_UIDL_INDEX_PUT, ph_uuid_value(mailbox), ph_text(uidl),
-                ph_uuid_value(message), ph_i64(ttl_seconds));
+                ph_uuid_value(message), ph_i64(0));
 }
 
 bool ph_store_uidl_index_is_planned(const struct ph_plan *plan, const struct ph_uuid *mailbox,

@@ -3,6 +3,7 @@
 
 #include "db/ahead.h"
 #include "db/statement_ids.h"
+#include "store/message/row.h"
 
 void ph_store_pop3_metadata_add(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                 const struct ph_uuid *message_id, uint64_t size)
@@ -27,11 +28,12 @@ static void add_uidl(struct ph_plan *plan, ph_stmt_id stmt, const struct ph_uuid
                 ph_i64((int64_t)size), ph_text(uidl), is_id ? ph_uuid_value(&id) : ph_null());
 }
 
-void ph_store_pop3_metadata_add_at(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
-                                   const struct ph_uuid *message_id, uint64_t size, uint64_t timestamp_us)
+void ph_store_pop3_metadata_add_at(struct ph_plan *plan, const struct ph_message_row *row,
+                                   struct ph_bytes uidl)
 {
-    ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_POP3_METADATA_INSERT_AT, ph_uuid_value(mailbox_id),
-                ph_uuid_value(message_id), ph_i64((int64_t)size), ph_i64((int64_t)timestamp_us));
+    ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_POP3_METADATA_INSERT_AT, ph_uuid_value(&row->mailbox_id),
+                ph_uuid_value(&row->message_id), ph_i64((int64_t)row->full_content_octets),
+                ph_i64((int64_t)row->written_us), uidl.len > 0 ? ph_text(uidl) : ph_null());
 }
 
 void ph_store_pop3_metadata_add_uidl(struct ph_plan *plan, const struct ph_uuid *mailbox_id,

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "db/encryption.h"
+#include "db/evidence.h"
 #include "db/statement_ids.h"
 #include "store/cluster/deletion.h"
 #include "store/message/id.h"
@@ -181,8 +182,13 @@ int ph_store_message_state_get_sure(struct ph_db *db, const struct ph_uuid *mail
                                     struct ph_arena *arena, struct ph_message_state *out_states,
                                     struct ph_error *err)
 {
-    return read_states(db, PH_STMT_IMAP_UID_STATE_GET_SURE,
-                       (struct reading){mailbox_id, ids, uids, arena, out_states}, count, err);
+    int result = read_states(db, PH_STMT_IMAP_UID_STATE_GET_SURE,
+                             (struct reading){mailbox_id, ids, uids, arena, out_states}, count, err);
+    bool is_any_absent = false;
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        is_any_absent = is_any_absent || !out_states[i].exists;
+    }
+    return is_any_absent ? ph_db_check_source(db, err) : result;
 }
 
 int ph_store_message_state_get(struct ph_db *db, const struct ph_uuid *mailbox_id, const struct ph_uuid *ids,

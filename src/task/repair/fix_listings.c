@@ -3,12 +3,10 @@
 
 #include <stdlib.h>
 
-#include "db/cluster.h"
+#include "base/local.h"
 #include "mailbox/acl/rights.h"
-#include "mailbox/cluster/mend.h"
 #include "mailbox/deferred/list_floor.h"
 #include "mailbox/message/flag_words.h"
-#include "mailbox/message/unfinished.h"
 #include "store/mailbox/path.h"
 #include "store/message/id.h"
 #include "store/message/metadata_walk.h"
@@ -16,10 +14,7 @@
 #include "task/repair/long_gone.h"
 #include "task/repair/repair-private.h"
 
-enum {
-    BATCH = 64,
-    ROUNDS_MAX = 6, /* of mending; what is wrong after them changes all the time */
-};
+enum { BATCH = 64 };
 
 enum pass { PASS_LISTINGS, PASS_MESSAGES, PASS_COUNT };
 static const char *const pass_names[PASS_COUNT + 1] = {"listings", "messages"};
@@ -130,212 +125,72 @@ static int find_hidden(struct fix *fix, struct doubt *doubts, size_t count, stru
 
 /* ---- A mailbox's list against the messages ---- */
 
-/* One look at the list of a mailbox: the first at all of it, the others at what is doubted. */
 struct look {
     struct fix *fix;
     const struct ph_uuid *mailbox;
-    struct doubt *doubts; /* by UID; NULL at the first look */
-    size_t doubt_count;   /* of them, those that may come yet */
-    bool is_over;         /* none of them does */
-    bool is_mending;
-    unsigned round; /* of mending */
-    struct {
-        struct ph_message_viewed listed;
-        struct doubt *doubt;
-    } batch[BATCH];
+    struct ph_message_viewed batch[BATCH];
     size_t count;
     struct ph_arena arena; /* the batch's */
 };
 
-/* *OUT_CHANGE: what makes of the listed flags those that TRUTH has. */
-static enum ph_fix_listings_kind judge(struct look *look, const struct ph_message_viewed *listed,
-                                       const struct ph_message_state *truth,
-                                       struct ph_flag_change *out_change)
+/* In profile deferred, readers assign the listing's MODSEQ. */
+static bool seems_wrong(struct look *look, const struct ph_message_viewed *listed,
+                        const struct ph_message_state *primary)
 {
-    if (!truth->exists) {
-        return PH_FIX_LISTINGS_STALE;
+    struct ph_flag_change change;
+    if (!primary->exists) {
+        return true;
     }
-    ph_flag_change_find(&look->arena, PH_FLAGS_REPLACE, truth->kept.flags, truth->kept.keywords,
-                        PH_RIGHTS_ALL, listed->flags, listed->keywords, out_change);
-    bool has_same_flags = out_change->set == 0 && out_change->cleared == 0 &&
-                          out_change->added_keywords.len == 0 && out_change->removed_keywords.len == 0;
-    bool has_same_modseq = !truth->has_modseq || truth->row.modseq == listed->modseq;
-    return has_same_flags && has_same_modseq ? PH_FIX_LISTINGS_NONE : PH_FIX_LISTINGS_DIFFERS;
-}
-
-/* Where who looks gives the numbers, the list has its MODSEQs from him (mailbox/deferred/allot.h), and they are no concern of the truth's. */
-static int read_truths(struct look *look, struct ph_message_state *truths, struct ph_error *err)
-{
-    struct ph_uuid ids[BATCH];
-    uint64_t uids[BATCH];
-    for (size_t i = 0; i < look->count; i++) {
-        ids[i] = look->batch[i].listed.message_id;
-        uids[i] = look->batch[i].listed.uid;
-    }
-    int result = (look->doubts == NULL ? ph_store_message_state_get_exact : ph_store_message_state_get_sure)(
-        look->fix->db, look->mailbox, ids, uids, look->count, &look->arena, truths, err);
-    for (size_t i = 0; i < look->count && result == PH_OK; i++) {
-        truths[i].has_modseq = truths[i].has_modseq && !ph_db_traits(look->fix->db)->is_deferred;
-    }
-    return result;
-}
-
-static int doubt_batch(struct look *look, const struct ph_message_state *truths, struct ph_error *err)
-{
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < look->count; i++) {
-        struct ph_flag_change change;
-        const struct ph_message_viewed *listed = &look->batch[i].listed;
-        result = truths[i].exists ? tell_if_returned(look->fix, look->mailbox, listed, err) : PH_OK;
-        if (result == PH_OK && (judge(look, listed, &truths[i], &change) != PH_FIX_LISTINGS_NONE ||
-                                ph_list_floor_hides(&look->fix->floor, listed->uid))) {
-            const struct doubt doubt = {
-                .mailbox = *look->mailbox, .message = listed->message_id, .uid = listed->uid};
-            result = ph_repair_suspect(&look->fix->run, &doubt, err);
-        }
-    }
-    return result;
-}
-
-/* The time of the truth that is to be shown, a little later with each round: what comes from a later change of flags is written later
- * (mailbox/message/flags.c) and stays. Only what nothing else changes gets the time that it is. */
-static uint64_t timestamp_for(const struct look *look, const struct ph_message_state *truth)
-{
-    enum { STEP_US = 1000, STEP_BITS = 3 };
-    return look->round + 1 < ROUNDS_MAX
-               ? truth->row.written_us + ((uint64_t)STEP_US << STEP_BITS * look->round)
-               : ph_db_message_time_us(look->fix->run.options->db);
-}
-
-static int mend_batch(struct look *look, const struct ph_message_state *truths, struct ph_error *err)
-{
-    struct ph_mailboxes *mailboxes = look->fix->run.options->mailboxes;
-    struct ph_news_item stale[BATCH];
-    struct ph_news_item changed[BATCH];
-    size_t stale_count = 0;
-    size_t changed_count = 0;
-    struct ph_plan plan;
-    ph_plan_init(&plan, &look->arena);
-    for (size_t i = 0; i < look->count; i++) {
-        struct ph_flag_change change;
-        const struct ph_message_viewed *listed = &look->batch[i].listed;
-        enum ph_fix_listings_kind kind = judge(look, listed, &truths[i], &change);
-        kind =
-            kind == PH_FIX_LISTINGS_NONE && look->batch[i].doubt->is_hidden ? PH_FIX_LISTINGS_HIDDEN : kind;
-        look->batch[i].doubt->left = kind;
-        if (kind == PH_FIX_LISTINGS_STALE) {
-            stale[stale_count++] = (struct ph_news_item){.id = listed->message_id, .uid = listed->uid};
-        } else if (kind == PH_FIX_LISTINGS_DIFFERS) {
-            ph_store_message_state_project(&plan, &truths[i], &change, timestamp_for(look, &truths[i]));
-            changed[changed_count++] = (struct ph_news_item){.id = listed->message_id, .uid = listed->uid};
-        } else if (kind == PH_FIX_LISTINGS_HIDDEN) {
-            changed[changed_count++] = (struct ph_news_item){.id = listed->message_id, .uid = listed->uid};
-        }
-    }
-    if (!look->is_mending) {
-        return PH_OK;
-    }
-    int result = ph_mend_announce(mailboxes, look->mailbox, changed, changed_count, &plan, err);
-    result = result != PH_OK || plan.count == 0 ? result : ph_db_apply(look->fix->db, &plan, err);
-    return result == PH_OK && stale_count > 0
-               ? ph_mend_unlist(mailboxes, look->mailbox, stale, stale_count, err)
-               : result;
+    ph_flag_change_find(&look->arena, PH_FLAGS_REPLACE, primary->kept.flags, primary->kept.keywords,
+                        PH_RIGHTS_ALL, listed->flags, listed->keywords, &change);
+    return !ph_flag_change_is_empty(&change) || ph_list_floor_hides(&look->fix->floor, listed->uid) ||
+           (primary->has_modseq && primary->row.modseq != listed->modseq &&
+            !ph_db_traits(look->fix->db)->is_deferred);
 }
 
 static int end_batch(struct look *look, struct ph_error *err)
 {
-    struct ph_message_state *truths = ph_arena_alloc(&look->arena, BATCH * sizeof *truths);
-    int result = look->count == 0 ? PH_OK : read_truths(look, truths, err);
-    if (result == PH_OK) {
-        result = look->doubts == NULL ? doubt_batch(look, truths, err) : mend_batch(look, truths, err);
+    struct ph_message_state *primaries = ph_arena_alloc(&look->arena, BATCH * sizeof *primaries);
+    struct ph_uuid ids[BATCH];
+    uint64_t uids[BATCH];
+    const size_t count = look->count;
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = look->batch[i].message_id;
+        uids[i] = look->batch[i].uid;
     }
     look->count = 0;
+    PH_TRY(count == 0 ? PH_OK
+                      : ph_store_message_state_get_exact(look->fix->db, look->mailbox, ids, uids, count,
+                                                         &look->arena, primaries, err));
+    for (size_t i = 0; i < count; i++) {
+        const struct doubt doubt = {.mailbox = *look->mailbox, .message = ids[i], .uid = uids[i]};
+        PH_TRY(primaries[i].exists ? tell_if_returned(look->fix, look->mailbox, &look->batch[i], err)
+                                   : PH_OK);
+        PH_TRY(seems_wrong(look, &look->batch[i], &primaries[i])
+                   ? ph_repair_suspect(&look->fix->run, &doubt, err)
+                   : PH_OK);
+    }
     ph_arena_reset(&look->arena);
-    return result;
-}
-
-/* Whether a message with this UID is to be looked at; then *OUT_DOUBT is what was doubted of it. */
-static bool is_wanted(struct look *look, uint64_t uid, struct doubt **out_doubt)
-{
-    *out_doubt = NULL;
-    if (look->doubts == NULL) {
-        return true;
-    }
-    while (look->doubt_count > 0 && look->doubts->uid < uid) {
-        look->doubts++;
-        look->doubt_count--;
-    }
-    *out_doubt = look->doubts;
-    return look->doubt_count > 0 && look->doubts->uid == uid;
+    return PH_OK;
 }
 
 static int each_listed(const struct ph_message_viewed *message, void *ctx, struct ph_error *err)
 {
     struct look *look = ctx;
-    struct doubt *doubt;
-    if (is_wanted(look, message->uid, &doubt)) {
-        struct ph_message_viewed *own = &look->batch[look->count].listed;
-        look->batch[look->count++].doubt = doubt;
-        *own = *message;
-        own->keywords = ph_arena_bytes(&look->arena, message->keywords);
-    }
-    int result = look->count == BATCH ? end_batch(look, err) : PH_OK;
-    look->is_over = look->doubts != NULL && look->doubt_count == 0;
-    if (result != PH_OK || look->doubts != NULL) {
-        return look->is_over && result == PH_OK ? PH_ENOTFOUND : result;
-    }
+    struct ph_message_viewed *own = &look->batch[look->count++];
+    *own = *message;
+    own->keywords = ph_arena_bytes(&look->arena, message->keywords);
+    PH_TRY(look->count == BATCH ? end_batch(look, err) : PH_OK);
     look->fix->run.counts->rows[PH_FIX_LISTINGS_LISTED_ROWS]++;
     return ph_long_walk_pace(&look->fix->run.walk, 1, err);
 }
 
-static int look_at(struct look *look, uint64_t after, struct ph_error *err)
+static int look_at(struct look *look, struct ph_error *err)
 {
     ph_arena_init(&look->arena, 16U << 10);
-    int result = ph_store_message_view(look->fix->db, look->mailbox, after, each_listed, look, err);
-    bool is_seen = result == PH_OK || (look->is_over && result == PH_ENOTFOUND);
-    result = is_seen ? end_batch(look, err) : result;
+    int result = ph_store_message_view(look->fix->db, look->mailbox, 0, each_listed, look, err);
+    result = result == PH_OK ? end_batch(look, err) : result;
     ph_arena_fini(&look->arena);
-    return result;
-}
-
-/* COUNT doubts of one mailbox: looked at and mended until nothing is wrong with them. */
-static int mend_listed(struct fix *fix, struct doubt *doubts, size_t count, struct ph_error *err)
-{
-    bool is_right = false;
-    int result = PH_OK;
-    for (unsigned round = 0; result == PH_OK && !is_right && round <= ROUNDS_MAX; round++) {
-        struct look look = {
-            .fix = fix,
-            .mailbox = &doubts[0].mailbox,
-            .doubts = doubts,
-            .doubt_count = count,
-            .is_mending = !fix->run.options->is_dry_run && round < ROUNDS_MAX,
-            .round = round,
-        };
-        for (size_t i = 0; i < count; i++) {
-            doubts[i].left = PH_FIX_LISTINGS_NONE; /* if it is not listed any more */
-        }
-        /* What the second pass has listed has its mark. */
-        result = fix->run.walk.pass == PASS_LISTINGS ? find_hidden(fix, doubts, count, err) : PH_OK;
-        result = result == PH_OK ? look_at(&look, doubts[0].uid - 1, err) : result;
-        is_right = true;
-        for (size_t i = 0; i < count; i++) {
-            doubts[i].found = round == 0 ? doubts[i].left : doubts[i].found;
-            is_right = is_right && doubts[i].left == PH_FIX_LISTINGS_NONE;
-        }
-        if (!look.is_mending) {
-            break;
-        }
-    }
-    return result;
-}
-
-static int settle_listed(struct fix *fix, struct doubt *doubts, size_t count, struct ph_error *err)
-{
-    int result = mend_listed(fix, doubts, count, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = doubts[i].found == PH_FIX_LISTINGS_NONE ? PH_OK : report(fix, &doubts[i], err);
-    }
     return result;
 }
 
@@ -393,84 +248,79 @@ static int has_mailbox(struct fix *fix, const struct ph_uuid *id, struct ph_aren
     return result == PH_ENOTFOUND ? PH_OK : result == PH_OK ? PH_OK : ph_fail(err, result, "%s", absent.text);
 }
 
-static int list_message(struct fix *fix, const struct ph_message_state *truth, struct ph_arena *arena,
-                        struct ph_error *err)
-{
-    struct ph_plan plan;
-    ph_plan_init(&plan, arena);
-    int result = ph_mend_list(fix->run.options->mailboxes, truth, &plan, err);
-    return result == PH_OK ? ph_db_apply(fix->db, &plan, err) : result;
-}
-
-/* Reads the listing back: a tombstone with a later timestamp hides a write that succeeded. */
-static int confirm_listed(struct fix *fix, struct doubt *doubt, struct ph_arena *arena, struct ph_error *err)
-{
-    struct doubt again = *doubt;
-    struct ph_message_state truth;
-    int result = look_for(fix, &again, 1, err);
-    if (result != PH_OK || again.left == PH_FIX_LISTINGS_NONE) {
-        return result;
-    }
-    result = ph_store_message_state_get_sure(fix->db, &doubt->mailbox, &doubt->message, &doubt->uid, 1, arena,
-                                             &truth, err);
-    doubt->left = result == PH_OK && truth.exists ? PH_FIX_LISTINGS_MISSING : doubt->left;
-    return result;
-}
-
-static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error *err)
-{
-    struct ph_arena arena;
-    struct ph_message_state truth;
-    bool is_of_mailbox = false;
-    ph_arena_init(&arena, 4096);
-    int result = ph_store_message_state_get_sure(fix->db, &doubt->mailbox, &doubt->message, &doubt->uid, 1,
-                                                 &arena, &truth, err);
-    result = result == PH_OK ? has_mailbox(fix, &doubt->mailbox, &arena, &is_of_mailbox, err) : result;
-    result = result == PH_OK ? look_for(fix, doubt, 1, err) : result;
-    doubt->found = doubt->left;
-    if (result == PH_OK && truth.exists && is_of_mailbox && doubt->found != PH_FIX_LISTINGS_NONE) {
-        if (!fix->run.options->is_dry_run) {
-            result = ph_unfinished_complete(fix->run.options->mailboxes, &truth, 1, err);
-        }
-        if (!truth.exists) {
-            doubt->found = PH_FIX_LISTINGS_UNFINISHED;
-            doubt->left = PH_FIX_LISTINGS_NONE;
-        } else if (result == PH_OK && !fix->run.options->is_dry_run) {
-            result = list_message(fix, &truth, &arena, err);
-            /* Its keywords were added to those that changes of flags had left there; and it may have been deleted meanwhile. */
-            result = result == PH_OK ? mend_listed(fix, doubt, 1, err) : result;
-            result = result == PH_OK ? confirm_listed(fix, doubt, &arena, err) : result;
-            doubt->found = PH_FIX_LISTINGS_MISSING;
-        }
-        if (result == PH_OK || result == PH_ECONFLICT) { /* another has its UID */
-            result = report(fix, doubt, err);
-        }
-    }
-    ph_arena_fini(&arena);
-    return result;
-}
-
 /* ---- The second look ---- */
+
+/* Returns the first of the pass's findings among FAULTS. */
+static enum ph_fix_listings_kind kind_of(const struct fix *fix, unsigned faults)
+{
+    static const struct {
+        enum pass pass;
+        unsigned fault;
+        enum ph_fix_listings_kind kind;
+    } findings[] = {
+        {PASS_LISTINGS, PH_FAULT_STALE_LISTING, PH_FIX_LISTINGS_STALE},
+        {PASS_LISTINGS, PH_FAULT_FLAGS, PH_FIX_LISTINGS_DIFFERS},
+        {PASS_LISTINGS, PH_FAULT_HIDDEN_LISTING, PH_FIX_LISTINGS_HIDDEN},
+        {PASS_MESSAGES, PH_FAULT_UNFINISHED_DELETION, PH_FIX_LISTINGS_UNFINISHED},
+        {PASS_MESSAGES, PH_FAULT_MISSING_LISTING, PH_FIX_LISTINGS_MISSING},
+    };
+    for (size_t i = 0; i < sizeof findings / sizeof findings[0]; i++) {
+        if (findings[i].pass == fix->run.walk.pass && (faults & findings[i].fault) != 0) {
+            return findings[i].kind;
+        }
+    }
+    return PH_FIX_LISTINGS_NONE;
+}
+
+static int reconcile(struct fix *fix, struct doubt *doubts, size_t count, struct ph_error *err)
+{
+    struct ph_suspect list[BATCH];
+    struct ph_suspects suspects = {doubts[0].mailbox, list, count, ph_repair_reconcile_flags(&fix->run)};
+    for (size_t i = 0; i < count; i++) {
+        list[i] = (struct ph_suspect){doubts[i].message, doubts[i].uid, doubts[i].is_hidden};
+    }
+    PH_TRY(ph_reconcile(fix->run.options->mailboxes, &suspects, err));
+    for (size_t i = 0; i < count; i++) {
+        doubts[i].found = kind_of(fix, list[i].found);
+        doubts[i].left = kind_of(fix, list[i].left);
+    }
+    return PH_OK;
+}
+
+/* COUNT doubts of one mailbox. Only a read of its whole listing shows which rows are hidden. */
+static int verify_mailbox(struct fix *fix, struct doubt *doubts, size_t count, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    bool exists = true;
+    bool was_any_hidden = false;
+    PH_TRY(fix->run.walk.pass == PASS_LISTINGS ? find_hidden(fix, doubts, count, err)
+                                               : has_mailbox(fix, &doubts[0].mailbox, &arena, &exists, err));
+    for (size_t at = 0; exists && at < count; at += BATCH) {
+        PH_TRY(reconcile(fix, doubts + at, count - at < BATCH ? count - at : BATCH, err));
+    }
+    for (size_t i = 0; i < count; i++) {
+        was_any_hidden = was_any_hidden || doubts[i].left == PH_FIX_LISTINGS_HIDDEN;
+    }
+    PH_TRY(was_any_hidden ? find_hidden(fix, doubts, count, err) : PH_OK);
+    for (size_t i = 0; exists && i < count; i++) {
+        if (doubts[i].left == PH_FIX_LISTINGS_HIDDEN && !doubts[i].is_hidden) {
+            doubts[i].left = PH_FIX_LISTINGS_NONE;
+        }
+        PH_TRY(doubts[i].found == PH_FIX_LISTINGS_NONE ? PH_OK : report(fix, &doubts[i], err));
+    }
+    return PH_OK;
+}
 
 static int verify(struct ph_repair_run *run, void *suspects, size_t total, struct ph_error *err)
 {
-    struct fix *fix = (struct fix *)run;
     struct doubt *doubts = suspects;
-    int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < total;) {
-        struct doubt *first = &doubts[at];
-        size_t count = 1;
-        if (fix->run.walk.pass == PASS_MESSAGES) {
-            result = settle_message(fix, first, err);
-        } else {
-            while (at + count < total && ph_uuid_eq(&first[count].mailbox, &first->mailbox)) {
-                count++;
-            }
-            result = settle_listed(fix, first, count, err);
+    for (size_t at = 0, end = 0; at < total; at = end) {
+        while (end < total && ph_uuid_eq(&doubts[end].mailbox, &doubts[at].mailbox)) {
+            end++;
         }
-        at += count;
+        PH_TRY(verify_mailbox((struct fix *)run, doubts + at, end - at, err));
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- The passes ---- */
@@ -483,7 +333,7 @@ static int each_mailbox(const struct ph_mailbox_row *row, int64_t token, void *c
     result = result == PH_OK ? ph_long_gone_find(&fix->gone, fix->db, fix->run.options->clock, &row->id, err)
                              : result;
     result = result == PH_OK ? find_floor(fix, &row->id, err) : result;
-    return result == PH_OK ? look_at(&look, 0, err) : result;
+    return result == PH_OK ? look_at(&look, err) : result;
 }
 
 static int each_message(const struct ph_metadata_row *row, void *ctx, struct ph_error *err)

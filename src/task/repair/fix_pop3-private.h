@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The two halves of the repair of maildrops: fix_pop3.c walks and doubts, fix_pop3_look.c looks and mends.
+ * The two halves of the repair of maildrops: fix_pop3.c scans and reports, and fix_pop3_look.c reads the rows that the scan lacks.
  */
 #ifndef PH_TASK_FIX_POP3_PRIVATE_H
 #define PH_TASK_FIX_POP3_PRIVATE_H
@@ -19,8 +19,7 @@ struct ph_fix_pop3_look {
     bool has_size; /* the truth's */
     bool is_listed;
     bool is_late;
-    bool is_hidden;    /* by the floor, but for pop3late */
-    bool is_long_gone; /* hidden, and older than a tombstone gets */
+    bool is_hidden; /* by the floor, but for pop3late */
     uint64_t size;
     uint64_t listed_size;
 };
@@ -28,17 +27,6 @@ struct ph_fix_pop3_look {
 /* Reads what each of LOOKS wants, COUNT up to PH_FIX_POP3_BATCH, in one round. */
 int ph_fix_pop3_look_at(const struct ph_repair_options *options, struct ph_fix_pop3_look *looks, size_t count,
                         struct ph_error *err) PH_MUST_USE;
-/* Reads its truth from every datacenter: the list of a message may be here before that, and gone before it. */
-int ph_fix_pop3_make_sure(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
-                          struct ph_error *err) PH_MUST_USE;
-bool ph_fix_pop3_judge(const struct ph_fix_pop3_look *look, enum ph_fix_pop3_kind *out_kind);
-/* What KIND wants done about it, and a last look. *OUT_IS_FIXED false: nothing could be done. */
-int ph_fix_pop3_mend(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
-                     enum ph_fix_pop3_kind kind, bool *out_is_fixed, struct ph_error *err) PH_MUST_USE;
-
-/* Removes the message if it is unlisted because its deletion was interrupted (mailbox/message/unfinished.h). */
-int ph_fix_pop3_complete_deletion(const struct ph_repair_options *options,
-                                  const struct ph_fix_pop3_look *look, bool *out_was_deleted,
-                                  struct ph_error *err) PH_MUST_USE;
+bool ph_fix_pop3_is_suspect(const struct ph_fix_pop3_look *look);
 
 #endif

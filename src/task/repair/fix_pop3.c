@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/repair/fix_pop3-private.h"
 
+#include "base/local.h"
 #include "store/cluster/pop3_floor.h"
 #include "task/repair/repair-private.h"
 
@@ -37,55 +38,57 @@ static int look_at_floor(struct fix *fix, struct ph_fix_pop3_look *look, struct 
         fix->floor_of = look->mailbox;
     }
     look->is_hidden = ph_pop3_floor_hides(&fix->floor, &look->message);
-    uint64_t age_us = ph_real_us(fix->run.options->clock) - ph_uuid_unix_us(&look->message);
-    look->is_long_gone = look->is_hidden && age_us > PH_GRACE_US && age_us < INT64_MAX;
     look->wants |= look->is_hidden ? PH_FIX_POP3_WANTS_LATE : 0;
     return PH_OK;
 }
 
 /* ---- The second look ---- */
 
-static int settle_one(struct fix *fix, struct ph_fix_pop3_look *look, struct ph_error *err)
+static int report(struct fix *fix, const struct ph_uuid *mailbox, const struct ph_suspect *suspect,
+                  struct ph_error *err)
 {
-    enum ph_fix_pop3_kind kind;
-    int result = ph_fix_pop3_judge(look, &kind) ? ph_fix_pop3_make_sure(fix->run.options, look, err) : PH_OK;
-    if (result != PH_OK || !ph_fix_pop3_judge(look, &kind)) {
-        return result;
+    static const struct {
+        unsigned fault;
+        enum ph_fix_pop3_kind kind;
+    } findings[] = {
+        {PH_FAULT_UNFINISHED_DELETION, PH_FIX_POP3_UNFINISHED},
+        {PH_FAULT_STALE_MAILDROP, PH_FIX_POP3_STALE},
+        {PH_FAULT_HIDDEN_MAILDROP, PH_FIX_POP3_RETURNED},
+        {PH_FAULT_MISSING_MAILDROP, PH_FIX_POP3_MISSING},
+        {PH_FAULT_SIZE, PH_FIX_POP3_SIZE},
+        {PH_FAULT_HIDDEN_MAILDROP, PH_FIX_POP3_HIDDEN},
+    };
+    const uint64_t age_us = ph_real_us(fix->run.options->clock) - ph_uuid_unix_us(&suspect->id);
+    const bool outlasts_tombstones = age_us > PH_GRACE_US && age_us < INT64_MAX;
+    for (size_t i = 0; i < sizeof findings / sizeof findings[0]; i++) {
+        if ((suspect->found & findings[i].fault) != 0 &&
+            (findings[i].kind != PH_FIX_POP3_RETURNED || outlasts_tombstones)) {
+            const struct ph_repair_finding finding = {.kind = findings[i].kind,
+                                                      .is_repaired = (suspect->left & findings[i].fault) == 0,
+                                                      .mailbox = *mailbox,
+                                                      .message = suspect->id};
+            return ph_repair_report(&fix->run, &finding, err);
+        }
     }
-    struct ph_repair_finding finding = {.kind = kind, .mailbox = look->mailbox, .message = look->message};
-    if (!fix->run.options->is_dry_run && look->has_truth && !look->is_listed) {
-        result = ph_fix_pop3_complete_deletion(fix->run.options, look, &finding.is_repaired, err);
-        finding.kind = finding.is_repaired ? PH_FIX_POP3_UNFINISHED : kind;
-    }
-    if (result == PH_OK && !fix->run.options->is_dry_run && !finding.is_repaired) {
-        result = ph_fix_pop3_mend(fix->run.options, look, kind, &finding.is_repaired, err);
-    }
-    return result == PH_OK ? ph_repair_report(&fix->run, &finding, err) : result;
+    return PH_OK;
 }
 
-static int verify(struct ph_repair_run *run, void *suspects, size_t total, struct ph_error *err)
+static int verify(struct ph_repair_run *run, void *items, size_t total, struct ph_error *err)
 {
-    struct fix *fix = (struct fix *)run;
-    struct ph_fix_pop3_look *looks = suspects;
-    int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < total; at += PH_FIX_POP3_BATCH) {
-        size_t count = total - at < PH_FIX_POP3_BATCH ? total - at : PH_FIX_POP3_BATCH;
-        for (size_t i = 0; result == PH_OK && i < count; i++) {
-            struct ph_fix_pop3_look *look = &looks[at + i];
-            *look = (struct ph_fix_pop3_look){.mailbox = look->mailbox,
-                                              .message = look->message,
-                                              .wants = PH_FIX_POP3_WANTS_TRUTH | PH_FIX_POP3_WANTS_LISTED};
-            fix->floor_of = (struct ph_uuid){{0}}; /* it may have risen */
-            result = look_at_floor(fix, look, err);
+    const struct ph_fix_pop3_look *looks = items;
+    struct ph_suspect list[PH_FIX_POP3_BATCH];
+    for (size_t at = 0; at < total;) {
+        struct ph_suspects suspects = {looks[at].mailbox, list, 0, ph_repair_reconcile_flags(run)};
+        while (at < total && suspects.count < PH_FIX_POP3_BATCH &&
+               ph_uuid_eq(&looks[at].mailbox, &suspects.mailbox)) {
+            list[suspects.count++] = (struct ph_suspect){looks[at++].message};
         }
-        if (result == PH_OK) {
-            result = ph_fix_pop3_look_at(run->options, &looks[at], count, err);
-        }
-        for (size_t i = 0; result == PH_OK && i < count; i++) {
-            result = settle_one(fix, &looks[at + i], err);
+        PH_TRY(ph_reconcile(run->options->mailboxes, &suspects, err));
+        for (size_t i = 0; i < suspects.count; i++) {
+            PH_TRY(report((struct fix *)run, &suspects.mailbox, &list[i], err));
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* ---- The first look ---- */
@@ -95,8 +98,7 @@ static int end_batch(struct ph_repair_run *run, struct ph_error *err)
     struct fix *fix = (struct fix *)run;
     int result = ph_fix_pop3_look_at(fix->run.options, fix->batch, fix->batch_count, err);
     for (size_t i = 0; result == PH_OK && i < fix->batch_count; i++) {
-        enum ph_fix_pop3_kind kind;
-        if (ph_fix_pop3_judge(&fix->batch[i], &kind)) {
+        if (ph_fix_pop3_is_suspect(&fix->batch[i])) {
             result = ph_repair_suspect(run, &fix->batch[i], err);
         }
     }

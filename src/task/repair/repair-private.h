@@ -5,6 +5,7 @@
 #ifndef PH_TASK_REPAIR_PRIVATE_H
 #define PH_TASK_REPAIR_PRIVATE_H
 
+#include "mailbox/cluster/reconcile.h"
 #include "task/long_walk.h"
 #include "task/repair/repair.h"
 
@@ -38,5 +39,12 @@ int ph_repair_verify(struct ph_repair_run *run, struct ph_error *err) PH_MUST_US
 /* Counts FINDING and passes it to the caller of the run. */
 int ph_repair_report(struct ph_repair_run *run, const struct ph_repair_finding *finding,
                      struct ph_error *err) PH_MUST_USE;
+
+/* A suspect has waited, so no write of it is in flight any more. */
+static inline unsigned ph_repair_reconcile_flags(const struct ph_repair_run *run)
+{
+    return PH_RECONCILE_MAY_WAIT | PH_RECONCILE_EVERYWHERE | PH_RECONCILE_OVERRIDE |
+           (run->options->is_dry_run ? PH_RECONCILE_DRY_RUN : 0U);
+}
 
 #endif

@@ -63,8 +63,12 @@ int64_t sim_cassandra_incomplete_since(void);
 bool sim_cassandra_repair(void);
 /* Empties a node, unless that could lose a write that only it and a minority of its datacenter have. Returns whether it did. */
 bool sim_cassandra_replace_node(unsigned node);
-/* Raises KEYSPACE from one replica to one on each node. Each partition stays only on the node that owned it. */
-void sim_cassandra_raise_replication(const char *keyspace);
+/* Gives KEYSPACE a replica on each node. */
+void sim_cassandra_alter_replication(const char *keyspace);
+/* Completes such a change from one replica: each partition stays only on the node that owned it. */
+void sim_cassandra_empty_new_replicas(void);
+/* Reports whether a live session still trusts a quorum. */
+bool sim_cassandra_has_unaware_session(void);
 /* Adds an empty datacenter to the cluster and to KEYSPACE. A repair stands for its rebuild. */
 void sim_cassandra_add_datacenter(const char *keyspace);
 

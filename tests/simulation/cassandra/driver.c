@@ -28,6 +28,7 @@ struct ph_cql_session {
     struct sim_waiters changed;
     struct sim_thread *thread;
     bool is_closing;
+    bool reads_all_replicas;
 };
 
 /* A text is parsed once for all sessions, and again after a change of the schema. */
@@ -52,6 +53,8 @@ static enum ph_cql_status report(const struct cql_error *error, char text[PH_CQL
 static const struct cql_error no_node = {PH_CQL_UNAVAILABLE, "no node can be reached"};
 
 /* ---- Sessions ---- */
+
+static PH_ARRAY(const struct ph_cql_session *) sessions;
 
 static void call_completions(void *ctx)
 {
@@ -95,6 +98,7 @@ enum ph_cql_status ph_cql_connect(const struct ph_cql_options *options, struct p
     session->timeout_ms = options->request_timeout_ms != 0 ? options->request_timeout_ms : DEFAULT_TIMEOUT_MS;
     session->metrics.connections = sim_cassandra.nodes_per_datacenter;
     session->thread = sim_spawn(session->process, call_completions, session);
+    ph_array_push(&sessions, session);
     *out_session = session;
     return PH_CQL_OK;
 }
@@ -106,6 +110,11 @@ void ph_cql_close(struct ph_cql_session *session)
         session->is_closing = true;
         sim_wake_all(&session->changed);
         sim_join(session->thread);
+        size_t at = 0;
+        while (sessions.items[at] != session) {
+            at++;
+        }
+        ph_array_remove(&sessions, at, at + 1);
         ph_array_fini(&session->unflushed);
         ph_array_fini(&session->completions);
         free(session);
@@ -373,6 +382,9 @@ static void enqueue(struct ph_cql_session *session, struct binding binding,
     }
     request->timestamp = ph_cql_timestamp(session);
     request->settings = *settings;
+    if (session->reads_all_replicas && request->calls[0].statement->kind == CQL_SELECT) {
+        request->settings.consistency = PH_CQL_ALL;
+    }
     request->settings.timeout_ms = settings->timeout_ms != 0 ? settings->timeout_ms : session->timeout_ms;
     request->paging = cql_bytes(cql_copy(&request->arena, paging));
     request->datacenter = session->datacenter;
@@ -381,6 +393,25 @@ static void enqueue(struct ph_cql_session *session, struct binding binding,
     request->completion = completion.run;
     request->ctx = completion.ctx;
     ph_array_push(&session->unflushed, request);
+}
+
+static bool is_unaware(const struct ph_cql_session *session)
+{
+    return !session->reads_all_replicas && !session->process->is_dead;
+}
+
+bool sim_cassandra_has_unaware_session(void)
+{
+    size_t i = 0;
+    while (i < sessions.count && !is_unaware(sessions.items[i])) {
+        i++;
+    }
+    return i < sessions.count;
+}
+
+void ph_cql_read_all_replicas(struct ph_cql_session *session, bool is_on)
+{
+    session->reads_all_replicas = is_on;
 }
 
 void ph_cql_flush(struct ph_cql_session *session)

@@ -71,7 +71,7 @@ bool sim_cassandra_replace_node(unsigned node)
     return true;
 }
 
-static void alter_replication(const char *keyspace)
+void sim_cassandra_alter_replication(const char *keyspace)
 {
     char text[256];
     const unsigned count = sim_cassandra.nodes_per_datacenter;
@@ -97,7 +97,7 @@ static void keep_owned(cql_partitions *replica, unsigned position)
 }
 
 /* So far every node has stored every row. The owner gets what its datacenter has, because it would have been the only quorum. */
-void sim_cassandra_raise_replication(const char *keyspace)
+void sim_cassandra_empty_new_replicas(void)
 {
     const unsigned count = sim_cassandra.nodes_per_datacenter;
     struct cql_table *table;
@@ -110,11 +110,10 @@ void sim_cassandra_raise_replication(const char *keyspace)
             table->accepted[node].count = 0;
         }
     }
-    alter_replication(keyspace);
 }
 
 void sim_cassandra_add_datacenter(const char *keyspace)
 {
     sim_cassandra.datacenters = SIM_DATACENTERS;
-    alter_replication(keyspace);
+    sim_cassandra_alter_replication(keyspace);
 }

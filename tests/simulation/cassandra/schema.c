@@ -36,7 +36,7 @@ static void start(void)
         "CREATE TABLE system.peers (peer text PRIMARY KEY, schema_version uuid)",
         "CREATE TABLE system_views.disk_usage (keyspace_name text PRIMARY KEY, mebibytes bigint)",
         "CREATE TABLE system_schema.keyspaces (keyspace_name text PRIMARY KEY, replication frozen<map<text, text>>)",
-        "CREATE TABLE system_schema.tables (keyspace_name text, table_name text, gc_grace_seconds int, "
+        "CREATE TABLE system_schema.tables (keyspace_name text, table_name text, gc_grace_seconds int, comment text, "
         "PRIMARY KEY (keyspace_name, table_name))",
         "CREATE TABLE system_schema.columns (keyspace_name text, table_name text, column_name text, type text, kind text, "
         "position int, PRIMARY KEY (keyspace_name, table_name, column_name))",
@@ -243,6 +243,8 @@ static void take_options(struct cql_lexer *lexer, struct cql_table *table, struc
             table->grace_s = number;
         } else if (table != NULL && strcmp(name, "default_time_to_live") == 0) {
             table->default_ttl_s = number;
+        } else if (table != NULL && strcmp(name, "comment") == 0) {
+            table->comment = value;
         } else if (keyspace != NULL && strcmp(name, "replication") == 0) {
             keyspace->replication = value;
         }
@@ -435,8 +437,9 @@ static void describe_table(const struct cql_table *table)
     static const char *const kinds[] = {"partition_key", "clustering", "static", "regular"};
     const cql_value keyspace = text_value(table->keyspace);
     const cql_value name = text_value(table->name);
-    put_system_row("system_schema", "tables",
-                   (cql_value[]){keyspace, name, cql_number(&schema.arena, table->grace_s, 4)});
+    put_system_row(
+        "system_schema", "tables",
+        (cql_value[]){keyspace, name, cql_number(&schema.arena, table->grace_s, 4), table->comment});
     for (size_t i = 0; i < table->columns.count; i++) {
         const struct cql_column *column = &table->columns.items[i];
         const int64_t position = column->kind <= CQL_CLUSTERING ? (int64_t)column->position : -1;

@@ -87,6 +87,7 @@ struct cql_table {
     unsigned partition_key[CQL_KEY_MAX], partition_key_count;
     unsigned clustering[CQL_KEY_MAX], clustering_count;
     int64_t grace_s;
+    cql_value comment;
     int64_t default_ttl_s;
     bool is_system;                         /* one copy, in the place of the first node's */
     cql_partitions replicas[CQL_NODES_MAX]; /* by token */

@@ -327,7 +327,8 @@ static void test_two_new_replicas_are_a_quorum_without_the_row(void **state)
 {
     (void)state;
     assert_runs(dc1, PH_CQL_ALL, insert);
-    sim_cassandra_raise_replication("test");
+    sim_cassandra_alter_replication("test");
+    sim_cassandra_empty_new_replicas();
     assert_int_equal(__builtin_popcount(holders("t") & IN_DC1), 1);
     const unsigned owner = (unsigned)__builtin_ctz(holders("t"));
     set_node(owner, false);

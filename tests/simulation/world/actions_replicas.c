@@ -10,6 +10,8 @@
 #define STEPS_END (30 * SIM_SECOND)
 /* Nodes notice a change within 12 seconds, and servers ask every datacenter for changes of access every 10. */
 #define CATCHING_UP (25 * SIM_SECOND)
+#define DETECTION (150 * SIM_SECOND)    /* of lost writes, and of their repair */
+#define NOTICING_MAX (200 * SIM_SECOND) /* longer than any freeze */
 
 static struct {
     uint64_t page_rows, tombstones, node_skew_ms;
@@ -53,13 +55,30 @@ static int64_t unrepaired_time(void)
     return is_incomplete() ? sim_now() - sim_cassandra_incomplete_since() : 0;
 }
 
+static bool is_altering, needs_confirming;
+
+static void confirm_replication(void)
+{
+    const bool is_needed = needs_confirming;
+    needs_confirming = false;
+    for (bool is_done = !is_needed; !is_done; sim_sleep(is_done ? 0 : SIM_SECOND)) {
+        sim_disturb(sim_now() + STEPS_END);
+        is_done = sim_server_schema(0, "confirm-replication");
+    }
+}
+
 static void try_repair(void)
 {
-    if (is_incomplete()) {
+    if (is_incomplete() && !is_altering) {
+        /* An operator repairs days later because `attention` has asked for it. Servers then need as long to notice the repair. */
+        const bool is_late = unrepaired_time() > SPARE_TIME;
+        sim_sleep(is_late ? DETECTION : 0);
         sim_disturb(0); /* puts in force what needs no repair */
         if (sim_cassandra_repair()) {
             sim_show(SIM_SHOW_STEPS, "the replicas are repaired");
             sim_reach("repair");
+            confirm_replication();
+            sim_disturb(is_late ? sim_now() + DETECTION : 0);
         }
     }
 }
@@ -173,12 +192,20 @@ static void replace_node(const struct sim_step *step)
     }
 }
 
+/* A server's poll notices the change within a second. Reads in that second are a documented limit, so the replicas are emptied after it. */
 static void raise_replication(const struct sim_step *step)
 {
     if (site.one_replica != 0 && sim_settings.nodes > 1) {
         site.one_replica = 0;
         sim_record_fault(step);
-        sim_cassandra_raise_replication(KEYSPACE);
+        sim_cassandra_alter_replication(KEYSPACE);
+        is_altering = needs_confirming = true;
+        const int64_t deadline = sim_now() + NOTICING_MAX;
+        while (sim_cassandra_has_unaware_session() && sim_now() < deadline) {
+            sim_sleep(100 * SIM_MS);
+        }
+        sim_cassandra_empty_new_replicas();
+        is_altering = false;
         sim_reach("more-replicas");
     }
 }
@@ -193,16 +220,7 @@ static void scrub(const struct sim_step *step)
     }
 }
 
-static unsigned advised_server; /* 0: none */
-
-void sim_follow_advice(unsigned server, const char *line)
-{
-    if (server % SIM_DATACENTERS != 0 && strstr(line, "run `posthouse schema upgrade` once") != NULL) {
-        advised_server = server;
-    }
-}
-
-/* Its servers start before the rebuild, which follows after the seconds in the step's word. */
+/* Its servers start, and `schema upgrade` runs there, before the rebuild, which follows after the seconds in the step's word. */
 static void add_datacenter(const struct sim_step *step)
 {
     if (sim_cassandra.datacenters > 1) {
@@ -212,12 +230,9 @@ static void add_datacenter(const struct sim_step *step)
     sim_record_fault(step);
     sim_cassandra_add_datacenter(KEYSPACE);
     sim_reach("new-datacenter");
-    while (advised_server == 0 && sim_now() < rebuilt) {
-        sim_sleep(SIM_SECOND);
-    }
-    if (advised_server != 0) {
-        sim_show(SIM_SHOW_STEPS, "  %c: schema upgrade", 'a' + advised_server);
-        sim_server_upgrade_schema(advised_server);
+    needs_confirming = true;
+    if (sim_server_schema(1, "upgrade") && is_incomplete()) {
+        sim_violation("refusal-had-effect", 0, "`schema upgrade` succeeds in a datacenter without data");
     }
     sim_sleep(rebuilt > sim_now() ? rebuilt - sim_now() : 0);
     for (try_repair(); is_incomplete(); try_repair()) {
@@ -239,6 +254,7 @@ static void complete_site(void)
         if (sim_is_calm_since(sim_now())) {
             sim_disturb(sim_now());
             sim_cassandra_add_datacenter(KEYSPACE);
+            needs_confirming = true;
             try_repair();
         }
         sim_sleep(SIM_SECOND);
@@ -274,12 +290,15 @@ static void before_audit(void)
         sim_await_calm();
         sim_history.is_auditing = true;
         sim_try_tokens(); /* a revocation must not need the repair */
+        while (is_altering) {
+            sim_sleep(SIM_SECOND);
+        }
         try_repair();
     }
 }
 
 static const struct sim_action actions[] = {
-    {"long-cut", "I", SIM_FAULTS, 0, run_without_hints, .variant = SIM_CUT},
+    {"long-cut", "K", SIM_FAULTS, 0, run_without_hints, .variant = SIM_CUT},
     {"long-kill-node", "In", SIM_FAULTS, 0, run_without_hints, .variant = SIM_NODE_DOWN},
     {"lasting-cut", "", SIM_FAULTS, 0, last_through_wait, .variant = SIM_CUT},
     {"lasting-kill-node", "n", SIM_FAULTS, 0, last_through_wait, .variant = SIM_NODE_DOWN},
@@ -295,6 +314,7 @@ static const struct sim_action actions[] = {
 
 static const struct sim_pool pools[] = {
     {'I', "3 5 10 20"}, /* seconds without hints */
+    {'K', "75 90"},     /* the same for the link: long enough for a probe of each datacenter */
     {'J', "30 60"},     /* seconds until the rebuild */
     {0},
 };

@@ -31,10 +31,8 @@ void sim_prepare_store(void);
 const char *sim_first_replication(void);
 /* Reports whether the datacenter of SERVER was added. Until then the server cannot start. */
 bool sim_has_datacenter(unsigned server);
-/* Follows the advice in a LINE that SERVER has logged. */
-void sim_follow_advice(unsigned server, const char *line);
-/* Runs `schema upgrade` with the configuration of SERVER. */
-void sim_server_upgrade_schema(unsigned server);
+/* Runs `schema COMMAND` with the configuration of SERVER. Returns whether it succeeds. */
+bool sim_server_schema(unsigned server, const char *command);
 /* Waits for calm before a wait of DURATION, and runs a repair if one is due. During an outage it lets the time pass itself instead, and
  * returns true. */
 bool sim_begin_wait(int64_t duration);

@@ -98,6 +98,19 @@ static bool may_be_another_folder(const struct sim_event *listing)
     return false;
 }
 
+/* Like a change of an account, a new UIDVALIDITY takes a moment to reach the other servers. */
+static bool may_have_old_validity(const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL && event->start < listing->end; i++) {
+        if (event->is_import && event->server != listing->server && event->in_force > listing->start &&
+            (event->people & listing->people) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void judge_validity(const struct sim_event *earlier, const struct sim_event *later)
 {
     if (earlier->uid_validity != later->uid_validity && !may_be_another_folder(later) &&
@@ -114,7 +127,8 @@ void sim_judge_listings(void)
     PH_ARRAY(const struct sim_event *) listings = {0};
     for (size_t i = 0; i < sim_history.events.count; i++) {
         const struct sim_event *later = sim_history.events.items[i];
-        if (later->kind != SIM_LISTING || later->outcome != SIM_DONE || !sim_is_one(later->people)) {
+        if (later->kind != SIM_LISTING || later->outcome != SIM_DONE || !sim_is_one(later->people) ||
+            (sim_uses(later, "imap") && may_have_old_validity(later))) {
             continue;
         }
         for (size_t k = listings.count, compared = 0; k > 0 && compared < COMPARED_MAX; k--) {

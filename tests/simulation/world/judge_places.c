@@ -85,6 +85,12 @@ static bool overlaps_copy(const struct life *life, const struct sim_event *delet
     return false;
 }
 
+/* Without consensus, JMAP takes a message out of one mailbox by moving it to one that already has it, which replaces its row there. */
+static bool may_renumber(const struct sim_event *event)
+{
+    return event->is_move && sim_uses(event, "jmap") && !sim_has_profile("lwt");
+}
+
 /* A deletion that fails or overlaps a copy can leave \Deleted, which later copies inherit and which hides the message from JMAP. */
 static bool may_undo(const struct life *life, const struct sim_event *event, const struct sim_event *placing,
                      const struct sim_event *listing)
@@ -100,7 +106,9 @@ static bool may_undo(const struct life *life, const struct sim_event *event, con
                (!is_earlier &&
                 (is_here || sim_uses(event, "jmap") ||
                  (sim_uses(listing, "jmap") && !sim_is_visible(event, listing, listing->start))));
-    case SIM_COPY: return !is_earlier && is_here && (event->is_move || event->message == 0);
+    case SIM_COPY:
+        return (!is_earlier && is_here && (event->is_move || event->message == 0)) ||
+               (may_renumber(event) && !sim_is_visible(event, listing, listing->start));
     case SIM_FOLDER_DELETION: return event->in_force > chosen_at(placing) && (is_here || is_concurrent);
     case SIM_FOLDER_RENAME: return event->in_force > chosen_at(placing) && !is_inbox(listing->folder);
     default: return false;
@@ -281,6 +289,18 @@ bool sim_may_have_lost_uid(const struct sim_event *listing)
     return false;
 }
 
+static bool may_be_renumbered(const struct life *life, const struct sim_event *listing)
+{
+    unsigned copies = 0;
+    bool has_move = false;
+    const struct sim_event *event;
+    for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
+        copies += event->kind == SIM_COPY ? 1 : 0;
+        has_move |= may_renumber(event);
+    }
+    return has_move && copies > 1 && sim_uses(listing, "imap");
+}
+
 static void judge_id(struct life *life, const struct sim_event *listing, const struct sim_item *item)
 {
     for (size_t i = 0; i < life->named.count; i++) {
@@ -290,7 +310,8 @@ static void judge_id(struct life *life, const struct sim_event *listing, const s
             unsigned count;
             const char *id = find_message(first, item->message, &count)->id;
             if (strcmp(id, item->id) != 0 && count_placings(life, listing) == 1 &&
-                count_placings(life, first) == 1 && !sim_may_have_lost_uid(listing)) {
+                count_placings(life, first) == 1 && !sim_may_have_lost_uid(listing) &&
+                !may_be_renumbered(life, listing)) {
                 sim_violation(sim_uses(listing, "imap") ? "uid-changed" : "id-changed", life->person,
                               "%s: m%u has the id %s on %c, and had %s on %c", listing->text, item->message,
                               item->id, 'a' + listing->server, id, 'a' + first->server);

@@ -130,7 +130,6 @@ static void take_log_line(const struct sim_process *process, struct ph_bytes byt
     const char *rest = strstr(line, "level=");
     servers[process->host[0] - 'a'].is_ready |= strstr(line, "event=ready") != NULL;
     sim_count_log_line(line);
-    sim_follow_advice((unsigned)(process->host[0] - 'a'), line);
     sim_show(SIM_SHOW_LOG, "%s %s", process->host, rest != NULL ? rest : line);
     if (strstr(line, " error=bug") != NULL || strstr(line, " error=corrupt") != NULL ||
         is_needless_warning(rest)) {
@@ -206,10 +205,12 @@ void sim_servers_start(const char *directory)
     }
 }
 
-void sim_server_upgrade_schema(unsigned server)
+bool sim_server_schema(unsigned server, const char *command)
 {
-    const char *const upgrade[] = {"posthouse", "schema", "upgrade", "--config", servers[server].config};
-    (void)run_command(ph_cli_schema, upgrade, sizeof upgrade / sizeof upgrade[0]);
+    const char *const words[] = {"posthouse", "schema", command, "--config", servers[server].config};
+    const int code = run_command(ph_cli_schema, words, sizeof words / sizeof words[0]);
+    sim_show(SIM_SHOW_STEPS, "  %c: schema %s exits with %d", 'a' + server, command, code);
+    return code == 0;
 }
 
 struct sim_process *sim_server(unsigned server)

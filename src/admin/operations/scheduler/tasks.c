@@ -36,7 +36,7 @@ int ph_tasks_new(const struct ph_tasks_options *options, struct ph_tasks **out_t
                                    .db = tasks->db,
                                    .clock = tasks->clock,
                                    .log = tasks->log,
-                                   .retries = ph_retries_new(tasks->log)};
+                                   .retries = ph_retries_new(&(struct ph_retries_options){tasks->log})};
     pthread_mutex_init(&tasks->lock, NULL);
     tasks->keeper = ph_tasks_keeper_new(tasks);
     const int result = ph_periodic_start(tasks->keeper, err);
