@@ -24,6 +24,3 @@ int ph_cluster_expunge_replaced(struct ph_mailboxes *mailboxes, const struct ph_
 {
     return ph_expunge_listed(mailboxes, mailbox, item, 1, false, plan, out_found, out_modseq, err);
 }
-
-/* The plan stays empty if the expunge of the message has removed the row too. Otherwise the caller must then confirm that no
- * datacenter has the message. */

@@ -13,20 +13,29 @@
 
 enum { REPAIR_FROM = 5, PAUSE_DOUBLINGS = 5 };
 
+/* Returns how many of UIDS the view still has. */
+static size_t find_suspects(struct ph_view *view, const uint32_t *uids, size_t count,
+                            struct ph_suspect *out_list)
+{
+    size_t found = 0;
+    pthread_mutex_lock(&view->lock);
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_view_message *shown = ph_view_list_get(view->list, uids[i]);
+        if (shown != NULL) {
+            out_list[found++] = (struct ph_suspect){shown->id, shown->uid};
+        }
+    }
+    pthread_mutex_unlock(&view->lock);
+    return found;
+}
+
 /* A UID becomes 0 if its message is gone. */
 static int repair_listing(struct ph_view_session *session, uint32_t *uids, size_t count, struct ph_error *err)
 {
     struct ph_view *view = session->view;
     PH_LOCAL_HEAP struct ph_suspect *list = ph_zalloc((count + 1) * sizeof *list);
-    struct ph_suspects suspects = {view->mailbox, list, 0, PH_RECONCILE_OVERRIDE};
-    pthread_mutex_lock(&view->lock);
-    for (size_t i = 0; i < count; i++) {
-        const struct ph_view_message *shown = ph_view_list_get(view->list, uids[i]);
-        if (shown != NULL) {
-            list[suspects.count++] = (struct ph_suspect){shown->id, shown->uid};
-        }
-    }
-    pthread_mutex_unlock(&view->lock);
+    const struct ph_suspects suspects = {view->mailbox, list, find_suspects(view, uids, count, list),
+                                         PH_RECONCILE_OVERRIDE};
     for (size_t at = 0; at < suspects.count; at += PH_RECONCILE_BATCH) {
         struct ph_suspects some = suspects;
         some.list += at;

@@ -148,7 +148,7 @@ static bool seems_wrong(struct look *look, const struct ph_message_viewed *liste
             !ph_db_traits(look->fix->db)->is_deferred);
 }
 
-static int end_batch(struct look *look, struct ph_error *err)
+static int compare_batch(struct look *look, struct ph_error *err)
 {
     struct ph_message_state *primaries = ph_arena_alloc(&look->arena, BATCH * sizeof *primaries);
     struct ph_uuid ids[BATCH];
@@ -180,7 +180,7 @@ static int each_listed(const struct ph_message_viewed *message, void *ctx, struc
     struct ph_message_viewed *own = &look->batch[look->count++];
     *own = *message;
     own->keywords = ph_arena_bytes(&look->arena, message->keywords);
-    PH_TRY(look->count == BATCH ? end_batch(look, err) : PH_OK);
+    PH_TRY(look->count == BATCH ? compare_batch(look, err) : PH_OK);
     look->fix->run.counts->rows[PH_FIX_LISTINGS_LISTED_ROWS]++;
     return ph_long_walk_pace(&look->fix->run.walk, 1, err);
 }
@@ -189,7 +189,7 @@ static int look_at(struct look *look, struct ph_error *err)
 {
     ph_arena_init(&look->arena, 16U << 10);
     int result = ph_store_message_view(look->fix->db, look->mailbox, 0, each_listed, look, err);
-    result = result == PH_OK ? end_batch(look, err) : result;
+    result = result == PH_OK ? compare_batch(look, err) : result;
     ph_arena_fini(&look->arena);
     return result;
 }

@@ -102,13 +102,15 @@ static int adopt(struct ph_operation *op, struct ph_import_into *into, uint64_t 
                  struct ph_adoption *out_adoption)
 {
     struct ph_name_claim *claim;
-    PH_TRY(take_turn(op, into, &claim));
+    int result = take_turn(op, into, &claim);
+    if (result != PH_OK) {
+        return result;
+    }
     const unsigned flags =
         (into->is_dry ? PH_ADOPT_DRY : 0U) | (is_set(op, "restores") ? PH_ADOPT_RESTORE : 0U);
     const bool was_everywhere = ph_db_set_everywhere(into->looks_everywhere);
-    const int result =
-        ph_mailbox_adopt(op->admin->mailboxes, &administrator, into->user, into->mailbox, into->uid_validity,
-                         uid_next, flags, &op->arena, out_adoption, op->err);
+    result = ph_mailbox_adopt(op->admin->mailboxes, &administrator, into->user, into->mailbox,
+                              into->uid_validity, uid_next, flags, &op->arena, out_adoption, op->err);
     (void)ph_db_set_everywhere(was_everywhere);
     return ph_name_claim_release(&claim, result);
 }
@@ -236,13 +238,13 @@ static int run_batch(struct ph_operation *op, bool only_looks)
     if (result == PH_OK && op->request->content == NULL) {
         result = ph_fail(op->err, PH_EINVALID, "expected messages, found none");
     }
+    into.only_looks = only_looks;
+    into.by = op->request->by;
+    struct ph_name_claim *claim = NULL;
+    result = result == PH_OK ? take_turn(op, &into, &claim) : result;
     if (result != PH_OK) {
         return result;
     }
-    into.only_looks = only_looks;
-    into.by = op->request->by;
-    struct ph_name_claim *claim;
-    PH_TRY(take_turn(op, &into, &claim));
     struct tally tally = {.trouble = json_array(), .missing = json_array()};
     result = ph_name_claim_release(
         &claim, ph_import_put(&store, &into, op->request->content, &op->arena, note, &tally, op->err));
