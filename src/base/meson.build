@@ -90,5 +90,6 @@ unit_tests = files(
   'utf8_test.c',
   'uuid_test.c',
   'window_test.c',
+  'work/retries_test.c',
   'write_all_test.c',
 )

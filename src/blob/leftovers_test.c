@@ -9,11 +9,14 @@
 
 #include <cmocka.h>
 
+#include "base/thread.h"
+
 /* What the store does with a leftover, instead of its work. */
 struct clearer {
     atomic_uint calls;
     atomic_uint failures_left;
     int failure;
+    unsigned timeout_ms; /* how long a failure takes */
     unsigned blobs;
 };
 
@@ -23,6 +26,7 @@ static int clear(void *ctx, const struct ph_leftover *leftover, struct ph_error 
     atomic_fetch_add(&clearer->calls, 1);
     if (atomic_load(&clearer->failures_left) > 0) {
         atomic_fetch_sub(&clearer->failures_left, 1);
+        ph_sleep_ms(clearer->timeout_ms);
         return ph_fail(err, clearer->failure, "not now");
     }
     clearer->blobs = leftover->count;
@@ -91,14 +95,15 @@ static void closing_does_not_wait_for_a_store_that_is_gone(void **state)
 {
     (void)state;
     enum { MANY = 1000, THREADS_MOST = 16 };
-    struct clearer clearer = {.failures_left = 1000000, .failure = PH_EUNAVAILABLE};
+    struct clearer clearer = {.failures_left = 1000000, .failure = PH_EUNAVAILABLE, .timeout_ms = 500};
     struct ph_log log;
     struct ph_leftovers *leftovers = make(&clearer, &log);
     for (unsigned i = 0; i < MANY; i++) {
         ph_leftovers_now(leftovers, &(struct ph_leftover){.count = 1});
     }
+    const unsigned before = clearer.calls;
     ph_leftovers_free(&leftovers);
-    assert_true(clearer.calls <= 2 * THREADS_MOST);
+    assert_true(clearer.calls - before <= 2 * THREADS_MOST);
 }
 
 int main(void)

@@ -77,6 +77,7 @@ unit_tests = files(
   'cassandra/admission_test.c',
   'cassandra/cell_test.c',
   'cassandra/cql_test.c',
+  'cassandra/replication_test.c',
   'cassandra/slices_test.c',
   'encrypted_columns_test.c',
   'lists_test.c',
@@ -92,7 +93,7 @@ unit_tests = files(
 )
 fuzzers = files('cassandra/fuzz_cell.c', 'sqlite/fuzz_page_layout.c')
 contract_tests = files('db_contract_test.c', 'encrypted_values_contract_test.c')
-test_support = files('sqlite/fault_vfs.c', 'test_store.c')
+test_support = files('sqlite/fault_vfs.c', 'test_engine.c', 'test_store.c')
 if with_cassandra
   test_support += files('cassandra/test_keyspace.c')
   contract_tests += files('cassandra/schema_test.c', 'cassandra/traps_test.c')

@@ -212,6 +212,7 @@ unit_tests = files(
   'acl/other_users_test.c',
   'acl/rights_test.c',
   'changes/remote_test.c',
+  'cluster/listing_rules_test.c',
   'cluster/uid_random_test.c',
   'counts/table_test.c',
   'deleter/queue_test.c',

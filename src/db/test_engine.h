@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* For tests: makes an open SQLite store behave like a cluster in one respect. Only one store at a time, and no other thread may use it. */
+#ifndef PH_DB_TEST_ENGINE_H
+#define PH_DB_TEST_ENGINE_H
+
+#include "db/db.h"
+
+struct ph_test_engine_changes {
+    unsigned datacenters; /* that the store reports */
+    int read_failure;     /* PH_OK, or the class with which every query fails */
+};
+
+/* Replaces the changes of an earlier call. */
+void ph_test_engine_change(struct ph_db *db, struct ph_test_engine_changes changes);
+
+#endif
