@@ -443,8 +443,9 @@ static void add_reads(const struct ph_change_feed *feed, const struct ph_account
     struct ph_bytes local = name;
     struct ph_bytes domain = PH_BYTES("");
     struct ph_db_read written[PH_FEED_WRITE_READS_MAX];
-    const size_t count =
-        change->state == PH_ACCOUNT_WRITE ? ph_feed_write_reads(feed->db, name, reads->arena, written) : 0;
+    const size_t count = change->state == PH_ACCOUNT_WRITE
+                             ? ph_feed_write_reads(ph_feed_tables_of(feed->db), name, reads->arena, written)
+                             : 0;
     for (size_t i = 0; i < count; i++) {
         ph_array_push(&reads->list, written[i]);
     }
@@ -522,7 +523,7 @@ static int repeat_removals(struct ph_change_feed *feed, const struct ph_state_ro
             if (time_of(key) < until_us &&
                 ph_account_state_row_parse(ph_bytes_from(key, TEXT_AT), &state, &description) &&
                 state == PH_ACCOUNT_WRITE) {
-                ph_feed_write_repeat(feed->db, description, &plan);
+                ph_feed_write_repeat(ph_feed_tables_of(feed->db), description, &plan);
             }
         }
         PH_TRY(plan.count == 0 ? PH_OK : ph_db_apply(feed->db, &plan, err));

@@ -49,12 +49,14 @@ sources = files(
 needs = [sodium, idn, idn2, unistring, pcre2]
 unit_tests = files(
   'address_test.c',
+  'feed_writes_test.c',
   'mapping/james_regex_test.c',
   'name_cache_test.c',
   'records_test.c',
 )
 fuzzers = files(
   'fuzz_address.c',
+  'fuzz_feed_writes.c',
   'fuzz_login_list.c',
   'mapping/fuzz_james_regex.c',
 )
