@@ -206,5 +206,5 @@ needs = [jansson]
 contract_tests = files(
   'operations/scheduler/tasks_contract_test.c',
 )
-unit_tests = files('problems/mail_ledger_test.c')
+unit_tests = files('operations/permission_test.c', 'problems/mail_ledger_test.c')
 fuzzers = files('operations/mail/fuzz_history_line.c')

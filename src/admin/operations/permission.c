@@ -52,7 +52,7 @@ static int check_destination(const struct ph_admin *admin, const struct ph_admin
                       : ph_grant_covers_text(request->grant, text)
                           ? PH_ENOTFOUND
                           : ph_domain_check(admin->accounts, domain, &cause);
-    if (found == PH_EUNAVAILABLE) {
+    if (found != PH_OK && found != PH_ENOTFOUND) {
         return ph_fail(err, found, "%s", cause.text);
     }
     return found == PH_ENOTFOUND
