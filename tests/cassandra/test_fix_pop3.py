@@ -71,6 +71,18 @@ def test_what_is_wrong_is_found_and_mended(variant, session, owner):
     owner.assert_holds(MAIL, MAIL, MAIL)
 
 
+def test_a_restored_row_keeps_its_imported_uidl(variant, session, owner, tmp_path):
+    (tmp_path / "cur").mkdir()
+    (tmp_path / "cur" / "1600000000.host:2,").write_bytes(MAIL)
+    (tmp_path / "dovecot-uidlist").write_text("3 V1600000000 N20\n10 Pimported :1600000000.host\n", encoding="ascii")
+    variant.cli("import", owner.user, str(tmp_path), timeout=120)
+    mailbox, [message] = rows_of(session, variant.keyspace, owner.user)
+    session.execute(f"DELETE FROM {variant.keyspace}.pop3metadata WHERE mailboxId = %s AND messageId = %s", [mailbox, message])
+    assert fix(variant) == {("maildrop-missing", "repaired", str(message))}
+    with owner.pop3() as client:
+        assert client.uidl()[1] == [b"1 imported"]
+
+
 def test_mail_that_comes_and_goes_meanwhile_is_no_finding(variant, session):
     users = [Account(variant, f"busy{n}-{uuid.uuid4().hex[:6]}@{DOMAIN}", "correct-horse-battery") for n in range(3)]
     for user in users:

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """App passwords: the commands, the admin API, and logins on every protocol."""
 
+import contextlib
 import re
+import sqlite3
 
 import pytest
 
 from conftest import PASSWORD, SETTINGS, USER, Store
 from support.jmap import Jmap
+from support.lifecycle import jmap_status
 from support.logins import DENIED, OK, PROTOCOLS, listeners, with_password
 from support.metrics import metrics_of
 from test_api import Api
@@ -87,6 +90,37 @@ def test_they_follow_the_account(server):
     server.user_add(USER, PASSWORD)
     assert accepted_by(server, password) == []
     assert server.json("app-password", "list", USER) == []
+
+
+def backdate_credentials(server, minutes):
+    server.stop()
+    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db")) as db, db:
+        for table in ("appPassword", "admintoken"):
+            db.execute(f"UPDATE {table} SET created = created - ?", [minutes * 60 * 1000])
+    server.start()
+
+
+def test_a_credential_that_is_older_than_the_account_is_refused(server):
+    """A repair of Cassandra can bring a former holder's rows. Those of a first holder work at any age, as in earlier releases."""
+    def credentials(user):
+        return user, create(server, "phone", user=user), server.json("token", "create", user[:3], "--user", user)["token"]
+
+    def access(user, password, token):
+        return accepted_by(server, password, user), jmap_status(server, user, token)
+
+    server.user_add(BOB, PASSWORD)
+    server.user_remove(BOB)
+    server.user_add(BOB, PASSWORD)
+    first, later = credentials(USER), credentials(BOB)
+    backdate_credentials(server, 1)  # as by a slow clock
+    assert access(*first) == access(*later) == (PROTOCOLS, 200)
+    backdate_credentials(server, 60)
+    assert (access(*first), access(*later)) == ((PROTOCOLS, 200), ([], 401))
+
+    # A renamed account keeps its age, although its new name was given up later.
+    server.user_remove(BOB)
+    server.cli("user", "rename", USER, BOB)
+    assert access(BOB, *first[1:]) == (PROTOCOLS, 200)
 
 
 def test_a_push_subscription_belongs_to_its_app_password():

@@ -15,6 +15,7 @@
 #include "mailbox/message/unfinished.h"
 #include "mailbox/test_nodes.h"
 #include "store/message/id.h"
+#include "store/message/pop3_metadata.h"
 #include "store/message/state.h"
 #include "store/message/view.h"
 
@@ -138,6 +139,36 @@ static void a_repair_that_finds_a_delivery_lists_it_everywhere(void **state)
     expect_listed(f, 2, 0);
 }
 
+static void expect_uidl(struct ph_test_nodes *f, const struct ph_uuid *id, struct ph_bytes wanted)
+{
+    struct ph_bytes uidl;
+    assert_int_equal(
+        ph_store_pop3_metadata_uidl(f->mail.store.db, &f->inbox.id, id, &f->mail.arena, &uidl, &f->err),
+        PH_OK);
+    assert_true(ph_bytes_eq(uidl, wanted));
+}
+
+/* The first repair backdates the row. The second must write it over a tombstone. */
+static void a_restored_maildrop_row_keeps_its_imported_uidl(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    const struct ph_append_origin origin = {.kept = {.uidl = PH_BYTES("imported")}};
+    const struct ph_uuid id = add_unlisted(f, &origin);
+    settle(f, &id);
+    expect_uidl(f, &id, origin.kept.uidl);
+
+    struct ph_plan plan;
+    ph_plan_init(&plan, &f->mail.arena);
+    assert_int_equal(ph_store_pop3_remove_as_seen(f->mail.store.db, false, &f->inbox.id, &id, &plan, &f->err),
+                     PH_OK);
+    apply_stages(f, &plan, ~0U);
+    struct ph_suspect suspect = {id};
+    struct ph_suspects suspects = {f->inbox.id, &suspect, 1, PH_RECONCILE_MAY_WAIT | PH_RECONCILE_OVERRIDE};
+    assert_int_equal(ph_reconcile(f->mail.mailboxes, &suspects, &f->err), PH_OK);
+    assert_int_equal(suspect.found, PH_FAULT_MISSING_MAILDROP);
+    expect_uidl(f, &id, origin.kept.uidl);
+}
+
 static void an_expunge_is_not_taken_for_an_addition(void **state)
 {
     struct ph_test_nodes *f = *state;
@@ -204,6 +235,7 @@ int main(void)
     const struct CMUnitTest of_all[] = {
         TEST(an_addition_is_listed_with_its_flags_and_can_be_deleted),
         TEST(a_repair_that_finds_a_delivery_lists_it_everywhere),
+        TEST(a_restored_maildrop_row_keeps_its_imported_uidl),
         TEST(an_expunge_is_not_taken_for_an_addition),
         TEST(listings_without_a_primary_row_are_removed),
         TEST(a_message_stays_in_the_maildrop_while_it_has_a_row),
