@@ -400,6 +400,13 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
         result = request->is_forced ? PH_OK : check_restored(session, config, request, each, ctx, err);
         result = result == PH_OK ? take_up(session, &request->keyspace, each, ctx, err) : result;
         result = result == PH_OK ? fill_account_index(config, &request->keyspace, err) : result;
+        if (result == PH_OK && request->advise != NULL) {
+            request->advise(
+                "a restored snapshot undoes later changes: revoked access and removed users are back, and newer "
+                "legal holds are gone. Repeat those changes before a server starts, and with S3 restore the deleted "
+                "objects; see docs/cluster/procedures.md",
+                ctx);
+        }
         break;
     case PH_APP_SCHEMA_FINALIZE:
         result = finalize(session, config, &request->keyspace, each, ctx, err);
