@@ -7,10 +7,9 @@ import smtplib
 import struct
 import time
 
-from snapshot_manual import manual_scripts, run_script
-
 from support.imap import Client
 from support.posthouse import Server
+from support.snapshot_manual import manual_scripts, run_script
 
 USER = "back@example.org"
 MESSAGE = b"Subject: x\r\n\r\nHello.\r\n"
@@ -137,7 +136,7 @@ def test_an_empty_table_is_named_and_nothing_is_changed(make_keyspace, session):
                 session.execute(f"INSERT INTO {keyspace}.{table} JSON %s DEFAULT UNSET", [row])
         assert (rows("settings"), rows("messageCounter")) == unchanged
 
-        [first, *repairs] = manual_scripts("Repairing the restored keyspace")[0].splitlines()
+        [first, *repairs] = manual_scripts("Repairing the restored keyspace", "procedures.md")[0].splitlines()
         script = "\n".join([f"{first} --force", *(f"{line} --wait 0" for line in repairs), first])
         for table in "mailboxPathV3", "mailbox", "messageIdTable":
             session.execute(f"TRUNCATE {keyspace}.{table}", timeout=120)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The snapshot procedures of docs/cluster/backup.md, run as printed on nodes of their own. The snapshot is taken while mail arrives."""
+"""The snapshot procedures of the manual, run as printed on nodes of their own. The snapshot is taken while mail arrives."""
 
 import concurrent.futures
 import contextlib
@@ -10,21 +10,21 @@ import types
 
 import pytest
 from one_node import DATACENTER, DOMAIN, on_cassandra
-from snapshot_manual import manual_scripts, run_script
 
 from support.account import Account
 from support.cassandra import PATIENCE, Node, free_ports
 from support.imap import Client
 from support.posthouse import BINARY, Server
 from support.process import until
+from support.snapshot_manual import manual_scripts, run_script
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 KEYSPACE = "posthouse"
 QUIET, BUSY = f"quiet@{DOMAIN}", f"busy@{DOMAIN}"
 PASSWORD = "correct-horse-battery"
 [VERIFY] = manual_scripts("Verifying a snapshot")
-[LOAD, IMPORT] = manual_scripts("Loading the tables")
-[REPAIR] = manual_scripts("Repairing the restored keyspace")
+[LOAD, IMPORT] = manual_scripts("Loading the tables", "procedures.md")
+[REPAIR] = manual_scripts("Repairing the restored keyspace", "procedures.md")
 
 
 @contextlib.contextmanager

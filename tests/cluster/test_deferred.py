@@ -680,7 +680,7 @@ def test_the_profile_changes_under_load(crowd, places):
 
 @pytest.mark.long
 def test_a_datacenter_is_lost_for_good(crowd, places, cluster):
-    """Mail comes all the time; it gets its UIDs once the keyspace no longer names the datacenter, as docs/cluster/datacenters.md has it."""
+    """Mail comes all the time; it gets its UIDs once the keyspace no longer names the datacenter, as docs/cluster/procedures.md has it."""
     here = next(place for place in places if place.datacenter == "dc1")
     crowd.deliver(here)
     seen = await_all(crowd, here).tokens

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the scripts of docs/cluster/backup.md."""
+"""Runs the scripts of docs/cluster/backup.md and docs/cluster/procedures.md."""
 
 import os
 import shlex
@@ -9,9 +9,9 @@ from support.documents import fenced_blocks, section
 from support.posthouse import ROOT
 
 
-def manual_scripts(heading):
+def manual_scripts(heading, page="backup.md"):
     """Returns the scripts under that heading."""
-    return fenced_blocks(section(ROOT / "docs/cluster/backup.md", heading), "sh")
+    return fenced_blocks(section(ROOT / "docs/cluster" / page, heading), "sh")
 
 
 def run_script(script, programs, check=True, **variables):
