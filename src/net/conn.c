@@ -378,24 +378,24 @@ static bool is_cut_off(struct ph_conn *conn, uint32_t events)
            request != 0 && request != 1 + PH_CLOSE_TIMEOUT;
 }
 
-/* Returns the watch that has begun, or NULL. */
-static const struct ph_user_watch *begin_watch(struct ph_conn *conn)
+void ph_conn_watch_user(struct ph_conn *conn)
 {
     const struct ph_user_watch *watch = atomic_load(&conn->listener->pool->user_watch);
-    if (watch == NULL || ph_conn_is_outgoing(conn) || conn->listener->options.service->is_for_operators) {
-        return NULL;
+    if (watch == NULL || conn->watch != NULL || ph_conn_is_outgoing(conn) ||
+        conn->listener->options.service->is_for_operators) {
+        return;
     }
     if (conn->next_action == PH_NEXT_INPUT && atomic_load(&conn->close_request) == 0) {
         watch->prepare(watch->ctx);
     }
     conn->user_mark = conn->user_mark != 0 ? conn->user_mark : watch->mark(watch->ctx) + 1;
     if (conn->user == NULL) {
-        return NULL;
+        return;
     }
+    conn->watch = watch;
     if (!watch->begin(watch->ctx, conn->user, conn->user_mark - 1)) {
         ph_conn_ask_close(conn, PH_CLOSE_OPERATOR);
     }
-    return watch;
 }
 
 void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events)
@@ -408,7 +408,7 @@ void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events
     uint64_t bytes_before = conn->bytes_in + conn->bytes_out;
     uint64_t began_ms = ph_mono_ms(&ph_clock_system);
     for (unsigned turns = 0;; turns++) {
-        const struct ph_user_watch *watch = begin_watch(conn);
+        ph_conn_watch_user(conn);
         obey_close_request(conn);
         if (ph_conn_is_outgoing(conn)) {
             ph_client_check_interruption(conn);
@@ -416,8 +416,9 @@ void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events
         enum ph_turn turn = write_what_was_left(conn);
         const bool has_turn = turn == PH_TURN_GO_ON;
         turn = has_turn ? ph_conn_turn(conn) : turn;
-        if (watch != NULL) {
-            watch->end(watch->ctx);
+        if (conn->watch != NULL) {
+            conn->watch->end(conn->watch->ctx);
+            conn->watch = NULL;
         }
         if (has_turn) {
             if (turn == PH_TURN_GO_ON && is_greedy(conn, turns, bytes_before, began_ms)) {

@@ -124,6 +124,8 @@ void ph_conn_expect_wakes(struct ph_conn *conn, bool expects, unsigned interval_
 
 /* Who is logged in, for whoever lists the connections. USER is borrowed until it is set anew or closed() is called; NULL: nobody. */
 void ph_conn_set_user(struct ph_conn *conn, const char *user);
+/* Every step after the login is under the pool's watch of users. A step that sets the user and then writes for it calls this. */
+void ph_conn_watch_user(struct ph_conn *conn);
 /* Counts the connection as logged in for USER, until it closes or its user is set to NULL. Returns false if USER has too
  * many connections. */
 bool ph_conn_admit_user(struct ph_conn *conn, struct ph_bytes user) PH_MUST_USE;

@@ -156,9 +156,10 @@ struct ph_conn {
     struct ph_address peer;
     struct ph_address local;
     char *peer_text;
-    const char *user;   /* the session's text, set under the list lock; NULL: nobody */
-    uint64_t user_mark; /* one more than the watch's mark before the login; 0: not taken yet */
-    char *credential;   /* of the last login, set under the list lock; NULL: the password, or none */
+    const char *user;                  /* the session's text, set under the list lock; NULL: nobody */
+    uint64_t user_mark;                /* one more than the watch's mark before the login; 0: not taken yet */
+    const struct ph_user_watch *watch; /* that has begun for this turn, or NULL */
+    char *credential; /* of the last login, set under the list lock; NULL: the password, or none */
     struct ph_user_count *user_count; /* under the list lock; NULL: not counted for a user */
     _Alignas(max_align_t) uint8_t session[];
 };

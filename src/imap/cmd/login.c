@@ -82,6 +82,7 @@ static enum ph_step enter(struct ph_conn *conn, struct ph_imap_session *session)
     session->by = (struct ph_by){"imap", ph_conn_id(conn), ph_conn_peer(conn), ph_conn_credential(conn)};
     ph_conn_set_user(conn, session->user);
     ph_imap_forget_login(session);
+    ph_conn_watch_user(conn);
     ph_defaults_apply(context->mailboxes, ph_bytes_str(session->user));
     session->state = PH_IMAP_AUTHENTICATED;
     ph_conn_set_timeout(conn, ph_imap_timeout_ms(context));
