@@ -84,6 +84,9 @@ void ph_user_plan_display_name(struct ph_plan *plan, struct ph_bytes user, struc
 /* Suspending also ends the user's sessions on every running server. */
 int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_bytes user, bool is_suspended,
                           struct ph_error *err) PH_MUST_USE;
+/* The same with the VALUE of the state, which tells who has set it. An empty one resumes. */
+int ph_user_set_suspension(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes value,
+                           struct ph_error *err) PH_MUST_USE;
 /* These two answer from memory. */
 bool ph_user_is_suspended(struct ph_accounts *accounts, struct ph_bytes user);
 /* Checks that USER may log in or use a token. PH_EDENIED: suspended. PH_EUNAVAILABLE: being renamed. Every ph_login does this. */

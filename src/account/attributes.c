@@ -56,15 +56,20 @@ static int end_web_sessions(struct ph_accounts *accounts, struct ph_bytes user, 
     return ph_db_apply(accounts->db, &plan, err);
 }
 
-int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_bytes user, bool is_suspended,
-                          struct ph_error *err)
+int ph_user_set_suspension(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes value,
+                           struct ph_error *err)
 {
     /* Resuming removes them too: another node may have begun one before it saw the suspension. */
     const int result =
-        is_suspended || ph_user_is_suspended(accounts, user) ? end_web_sessions(accounts, user, err) : PH_OK;
-    return result == PH_OK ? ph_account_state_set(accounts->states, PH_ACCOUNT_SUSPENDED, user,
-                                                  is_suspended ? PH_BYTES("1") : PH_BYTES(""), err)
+        value.len > 0 || ph_user_is_suspended(accounts, user) ? end_web_sessions(accounts, user, err) : PH_OK;
+    return result == PH_OK ? ph_account_state_set(accounts->states, PH_ACCOUNT_SUSPENDED, user, value, err)
                            : result;
+}
+
+int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_bytes user, bool is_suspended,
+                          struct ph_error *err)
+{
+    return ph_user_set_suspension(accounts, user, is_suspended ? PH_BYTES("1") : PH_BYTES(""), err);
 }
 
 int ph_user_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,

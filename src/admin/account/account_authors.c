@@ -3,6 +3,7 @@
 #include "admin/account/account_authors.h"
 
 #include "base/json.h"
+#include "base/local.h"
 #include "delivery/policy/rules.h"
 
 #define DELEGATED "delegated" /* any other value of PH_ACCOUNT_SUSPENDED is the site's */
@@ -139,12 +140,14 @@ int ph_account_claim_settings(const struct ph_account_job *job, int kind, json_t
 int ph_account_suspend(const struct ph_account_job *job, enum ph_rule_author caller)
 {
     const char *name = ph_record_kind(PH_ACCOUNT_SUSPENDED)->name;
-    int result = caller == PH_AUTHOR_SITE ? PH_OK : ph_account_learn_changes(job->admin, job->err);
+    const struct ph_authored setting = setting_of(job, name, "yes");
+    PH_TRY(caller == PH_AUTHOR_SITE ? PH_OK : ph_account_learn_changes(job->admin, job->err));
     const bool is_bound =
         ph_user_is_suspended(job->admin->accounts, job->user) && binds(job, name, "yes", caller);
-    result =
-        result == PH_OK ? ph_user_set_suspended(job->admin->accounts, job->user, true, job->err) : result;
-    return result == PH_OK && !is_bound ? record(job, name, "yes", caller, "") : result;
+    /* One write, so that an interruption cannot turn a customer's suspension into the site's. */
+    return !is_bound && ph_author_is_recorded(&setting, caller)
+               ? ph_user_set_suspension(job->admin->accounts, job->user, PH_BYTES(DELEGATED), job->err)
+               : ph_user_set_suspended(job->admin->accounts, job->user, true, job->err);
 }
 
 int ph_account_check_own_settings(const struct ph_account_job *job)
