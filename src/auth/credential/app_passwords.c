@@ -203,7 +203,7 @@ struct move {
 static int move_row(const struct ph_app_password_row *row, void *ctx)
 {
     const struct move *move = ctx;
-    if (move->to.len > 0) {
+    if (move->to.len > 0 && row->hash.len > 0) {
         struct ph_app_password_row moved = *row;
         moved.user = move->to;
         ph_store_app_password_put(move->plan, &moved);
@@ -212,16 +212,23 @@ static int move_row(const struct ph_app_password_row *row, void *ctx)
     return PH_OK;
 }
 
+static int move_all(struct ph_db *db, struct ph_bytes user, struct move *move, struct ph_error *err)
+{
+    const int result =
+        user.len == 0 ? PH_OK : ph_store_app_password_list_with_remains(db, user, move_row, move, err);
+    return result == PH_EINVALID && !ph_db_has_table(db, "appPassword") ? PH_OK : result;
+}
+
 int ph_app_password_forget_user(struct ph_db *db, struct ph_bytes user, struct ph_plan *plan,
                                 struct ph_error *err)
 {
-    return ph_app_password_list(db, user, move_row, &(struct move){.plan = plan}, err);
+    return move_all(db, user, &(struct move){.plan = plan}, err);
 }
 
 int ph_app_password_rename_user(struct ph_db *db, struct ph_bytes from, struct ph_bytes to,
                                 struct ph_plan *plan, struct ph_error *err)
 {
-    return ph_app_password_list(db, from, move_row, &(struct move){plan, to}, err);
+    return move_all(db, from, &(struct move){plan, to}, err);
 }
 
 /* ---- Checking ---- */

@@ -14,8 +14,8 @@ static bool read_row(const struct ph_rows *rows, struct ph_app_password_row *row
            ph_row_i64(rows, 4, &row->created_ms);
 }
 
-int ph_store_app_password_list(struct ph_db *db, struct ph_bytes user, ph_app_password_each *each, void *ctx,
-                               struct ph_error *err)
+static int list(struct ph_db *db, struct ph_bytes user, bool has_remains, ph_app_password_each *each,
+                void *ctx, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
     int result = user.len > 0 ? ph_db_query(db, &rows, err, PH_STMT_APP_PASSWORD_LIST, ph_text(user))
@@ -25,13 +25,25 @@ int ph_store_app_password_list(struct ph_db *db, struct ph_bytes user, ph_app_pa
     }
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_app_password_row row = {0};
-        result = read_row(rows, &row) ? each(&row, ctx) : PH_OK;
+        result = read_row(rows, &row) || (has_remains && row.name.len > 0) ? each(&row, ctx) : PH_OK;
         if (result != PH_OK) {
             break;
         }
     }
     ph_rows_end(&rows);
     return result;
+}
+
+int ph_store_app_password_list(struct ph_db *db, struct ph_bytes user, ph_app_password_each *each, void *ctx,
+                               struct ph_error *err)
+{
+    return list(db, user, false, each, ctx, err);
+}
+
+int ph_store_app_password_list_with_remains(struct ph_db *db, struct ph_bytes user,
+                                            ph_app_password_each *each, void *ctx, struct ph_error *err)
+{
+    return list(db, user, true, each, ctx, err);
 }
 
 static struct ph_value text(struct ph_plan *plan, struct ph_bytes bytes)

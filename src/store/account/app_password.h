@@ -22,6 +22,10 @@ typedef int ph_app_password_each(const struct ph_app_password_row *row, void *ct
 /* Lists the rows of USER by name, or all rows if USER is empty. */
 int ph_store_app_password_list(struct ph_db *db, struct ph_bytes user, ph_app_password_each *each, void *ctx,
                                struct ph_error *err) PH_MUST_USE;
+/* The same, including what a use has left of a revoked one: a row with an empty hash. */
+int ph_store_app_password_list_with_remains(struct ph_db *db, struct ph_bytes user,
+                                            ph_app_password_each *each, void *ctx,
+                                            struct ph_error *err) PH_MUST_USE;
 /* These copy their arguments into the plan's arena. */
 void ph_store_app_password_put(struct ph_plan *plan, const struct ph_app_password_row *row);
 void ph_store_app_password_touch(struct ph_plan *plan, const struct ph_app_password_row *row, int64_t now_ms);
