@@ -6,6 +6,7 @@
 #include "auth/credential/tokens.h"
 #include "auth/grant.h"
 #include "delivery/policy/rules.h"
+#include "queue/cassandra/lanes.h"
 #include "queue/queue.h"
 
 enum { MESSAGES_MAX = 2000, DEFERRED_HOURS = 4 };
@@ -102,6 +103,53 @@ static void add_fault(struct ph_survey *survey, const struct tally *tally, enum 
     }
 }
 
+/* ---- Datacenters that send nothing ---- */
+
+struct lanes {
+    json_t *waiting; /* messages, by datacenter */
+    json_t *served;
+};
+
+static int count_lane(const struct ph_queue_lane *lane, void *ctx, struct ph_error *err)
+{
+    const struct lanes *lanes = ctx;
+    (void)err;
+    if (lane->is_local || strcmp(lane->state, "active") == 0) {
+        json_object_set_new(lanes->served, lane->datacenter, json_true());
+    } else if (strcmp(lane->state, "silent") == 0 || strcmp(lane->state, "released") == 0) {
+        const json_int_t count = json_integer_value(json_object_get(lanes->waiting, lane->datacenter));
+        json_object_set_new(lanes->waiting, lane->datacenter,
+                            json_integer(count + (json_int_t)lane->messages));
+    }
+    return PH_OK;
+}
+
+static void survey_lanes(struct ph_survey *survey)
+{
+    struct ph_arena *arena = &survey->op->arena;
+    struct lanes lanes = {json_object(), json_object()};
+    struct ph_error err = {0};
+    if (ph_queue_lanes_list(survey->op->admin->queue, count_lane, &lanes, &err) != PH_OK) {
+        ph_survey_fail(survey, PH_PROBLEM_QUEUE_LANE, PH_PROBLEM_QUEUE_LANE, "the queue's lanes", &err);
+    }
+    for (void *at = json_object_iter(lanes.waiting); at != NULL;
+         at = json_object_iter_next(lanes.waiting, at)) {
+        const char *name = ph_arena_printf(arena, "%s", json_object_iter_key(at));
+        const long long count = json_integer_value(json_object_iter_value(at));
+        if (count > 0 && json_object_get(lanes.served, name) == NULL) {
+            const char *text = ph_arena_printf(arena, "no server of datacenter %s sends its %lld queued %s",
+                                               name, count, count == 1 ? "message" : "messages");
+            ph_survey_add(survey, (struct ph_problem){PH_PROBLEM_QUEUE_LANE, text, name,
+                                                      .command = ph_arena_printf(
+                                                          arena, "posthouse queue takeover %s", name)});
+        }
+    }
+    json_decref(lanes.waiting);
+    json_decref(lanes.served);
+}
+
+/* ---- The surveys ---- */
+
 void ph_survey_queue(struct ph_survey *survey)
 {
     const struct ph_admin *admin = survey->op->admin;
@@ -120,6 +168,9 @@ void ph_survey_queue(struct ph_survey *survey)
     for (enum fault fault = 0; fault < FAULT_COUNT; fault++) {
         add_fault(survey, &tally, fault);
         json_decref(tally.counts[fault]);
+    }
+    if (admin->queue != NULL && survey->is_of_site && !ph_db_traits(admin->db)->is_local) {
+        survey_lanes(survey);
     }
 }
 

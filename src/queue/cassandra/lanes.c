@@ -39,6 +39,7 @@ int ph_queue_lanes_list(struct ph_queue *queue, ph_queue_lane_each *each, void *
             .state = state_of(journal, lane),
             .messages = (uint64_t)lane->messages,
             .heartbeat_us = (uint64_t)lane->heartbeat_us,
+            .is_local = ph_lane_is_local(journal, lane),
         };
         result = ph_lane_is_closed(lane) ? PH_OK : each(&shown, ctx, err);
     }

@@ -17,6 +17,7 @@ struct ph_queue_lane {
     const char *state; /* "active", "silent", "released", "assigned" or "moved" */
     uint64_t messages; /* at the last heartbeat */
     uint64_t heartbeat_us;
+    bool is_local; /* of this datacenter */
 };
 
 /* LANE is valid during the call. Any result but PH_OK ends the walk and is returned. */
