@@ -61,6 +61,8 @@ void sim_cassandra_compact(void);
 int64_t sim_cassandra_incomplete_since(void);
 /* Merges all replicas, as `nodetool repair --full` does. Returns false, and does nothing, if a node cannot be reached. */
 bool sim_cassandra_repair(void);
+/* `nodetool repair -local` in each datacenter. */
+void sim_cassandra_repair_each_datacenter(void);
 /* Empties a node, unless that could lose a write that only it and a minority of its datacenter have. Returns whether it did. */
 bool sim_cassandra_replace_node(unsigned node);
 /* Gives KEYSPACE a replica on each node. */

@@ -55,6 +55,17 @@ bool sim_cassandra_repair(void)
     return true;
 }
 
+void sim_cassandra_repair_each_datacenter(void)
+{
+    const unsigned count = sim_cassandra.nodes_per_datacenter;
+    const struct cql_table *table;
+    for (size_t i = 0; (table = cql_table_at(i)) != NULL; i++) {
+        for (unsigned node = 0; !table->is_system && node < cql_node_count(); node += count) {
+            merge(table, node, count);
+        }
+    }
+}
+
 bool sim_cassandra_replace_node(unsigned node)
 {
     const unsigned others = cql_nodes_of(cql_datacenter_of(node)) & ~(1U << node);

@@ -56,6 +56,7 @@ static int64_t unrepaired_time(void)
 }
 
 static bool is_altering, needs_confirming;
+static bool needs_check; /* tombstones were purged before the repair */
 
 static void confirm_replication(void)
 {
@@ -65,6 +66,15 @@ static void confirm_replication(void)
         sim_disturb(sim_now() + STEPS_END);
         is_done = sim_server_schema(0, "confirm-replication");
     }
+}
+
+static void check_after_purge(void)
+{
+    for (unsigned tries = 0; needs_check && tries < 5; tries++) {
+        sim_disturb(sim_now() + DETECTION);
+        needs_check = sim_admin(0, "check --repair", NULL).error[0] != '\0';
+    }
+    needs_check = false;
 }
 
 static void try_repair(void)
@@ -78,6 +88,7 @@ static void try_repair(void)
             sim_show(SIM_SHOW_STEPS, "the replicas are repaired");
             sim_reach("repair");
             confirm_replication();
+            check_after_purge();
             sim_disturb(is_late ? sim_now() + DETECTION : 0);
         }
     }
@@ -158,6 +169,7 @@ static void unsettle_deletions(int64_t start)
         if (deletes && event->outcome == SIM_DONE && event->in_force > start) {
             event->outcome = SIM_UNKNOWN;
             event->is_complete = false;
+            event->may_be_undone = true;
         }
     }
 }
@@ -170,9 +182,13 @@ static void end_outage(int64_t wanted)
                              : allowed > SIM_HOUR ? allowed
                                                   : SIM_HOUR;
     sim_sleep(STEPS_END);
+    if (outage.exceeds_grace) {
+        sim_cassandra_repair_each_datacenter(); /* as the manual asks during a long outage */
+    }
     sim_pass(duration);
     if (outage.exceeds_grace) {
         unsettle_deletions(outage.start);
+        needs_check = true;
         sim_reach("beyond-grace");
     }
     end_without_hints(outage.step);
@@ -217,6 +233,14 @@ static void scrub(const struct sim_step *step)
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         (void)sim_admin_event(sim_begin((struct sim_event){SIM_COMMAND, commands[i], .server = step->server}),
                               NULL);
+    }
+}
+
+static void show_problems(const struct sim_step *step)
+{
+    const json_t *items = json_object_get(sim_admin(step->server, "attention", NULL).result, "items");
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        sim_show(SIM_SHOW_STEPS, "problem %s", json_dumps(json_array_get(items, i), JSON_COMPACT));
     }
 }
 
@@ -308,6 +332,7 @@ static const struct sim_action actions[] = {
     {"add-datacenter", "J", SIM_FAULTS, 0, add_datacenter},
     {"add-domain", "", SIM_UPKEEP, 0, add_domain, "domain add second.example"},
     {"scrub", "", SIM_UPKEEP, 0, scrub},
+    {"attention", "", SIM_UPKEEP, 0, show_problems},
     {"repair", "", SIM_FAULTS, 0, repair},
     {0},
 };

@@ -129,6 +129,7 @@ struct sim_event {
     const char *folder;
     const char *target; /* the folder that a copy or move is for, or the new name; NULL: not known */
     bool is_move;
+    bool may_be_undone; /* it deleted mail, and its tombstones were purged during an outage */
     bool is_import;
     bool may_do_nothing; /* although it has succeeded */
     unsigned flag;       /* the bit that it changes */

@@ -272,6 +272,18 @@ static bool has_same_items(const struct sim_event *one, const struct sim_event *
     return strcmp(ids_with(one, 0, 0), ids_with(other, 0, 0)) == 0;
 }
 
+/* Deleted mail that an outage beyond gc_grace_seconds has brought back may be missing from derived tables. */
+static bool may_have_returned_mail(const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if (event->may_be_undone && (event->people & listing->people) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const struct sim_event *sim_client_survey(struct sim_client *client, const char *folder)
 {
     struct survey s = {client, .start = sim_now()};
@@ -294,6 +306,7 @@ const struct sim_event *sim_client_survey(struct sim_client *client, const char 
     for (size_t i = 0; !s.listing->is_audit && i < s.listing->items.count; i++) {
         is_stable &= !s.listing->items.items[i].is_notice;
     }
+    is_stable = is_stable && !may_have_returned_mail(s.listing);
     const struct sim_event *again = is_stable ? sim_client_list(client, folder) : NULL;
     if (again != NULL && again->outcome == SIM_DONE && again->is_complete && s.listing->is_complete &&
         sim_is_calm_since(client->login->start - SIM_GRACE) && has_same_items(s.listing, again)) {

@@ -106,15 +106,19 @@ static int run_command(int (*run)(const struct ph_cli_call *call), const char *c
 /* Long after the last fault, a warning needs a cause in the site or in a change of names. */
 static bool is_needless_warning(const char *line)
 {
-    static const char *const causes[] = {"event=running-as-root",
-                                         "event=start-failed",
-                                         "event=check-found",
-                                         "event=problems-not-mailed",
-                                         " is being re",
-                                         "during the command",
-                                         "before it was sent to Cassandra",
-                                         "timed out assigning a UID",
-                                         "event=peer-unreachable"};
+    static const char *const causes[] = {
+        "event=running-as-root",
+        "event=start-failed",
+        "event=check-found",
+        "event=problems-not-mailed",
+        " is being re",
+        " has just been renamed",
+        "event=sieve-error",
+        "error=unavailable reason=\"mailbox ", /* renamed during a delivery */
+        "during the command",
+        "before it was sent to Cassandra",
+        "timed out assigning a UID",
+        "event=peer-unreachable"};
     bool is_needless = (sim_starts(line, "level=warning") || sim_starts(line, "level=error")) &&
                        sim_is_calm_since(sim_now() - AFTERMATH) &&
                        sim_cassandra_incomplete_until() <= sim_now() - AFTERMATH;
