@@ -77,7 +77,9 @@ def test_a_restored_row_keeps_its_imported_uidl(variant, session, owner, tmp_pat
     (tmp_path / "dovecot-uidlist").write_text("3 V1600000000 N20\n10 Pimported :1600000000.host\n", encoding="ascii")
     variant.cli("import", owner.user, str(tmp_path), timeout=120)
     mailbox, [message] = rows_of(session, variant.keyspace, owner.user)
-    session.execute(f"DELETE FROM {variant.keyspace}.pop3metadata WHERE mailboxId = %s AND messageId = %s", [mailbox, message])
+    table = f"{variant.keyspace}.pop3metadata"
+    [(written,)] = session.execute(f"SELECT writetime(size) FROM {table} WHERE mailboxId = %s", [mailbox])  # a minute ahead
+    session.execute(f"DELETE FROM {table} USING TIMESTAMP {written} WHERE mailboxId = %s AND messageId = %s", [mailbox, message])
     assert fix(variant) == {("maildrop-missing", "repaired", str(message))}
     with owner.pop3() as client:
         assert client.uidl()[1] == [b"1 imported"]

@@ -71,11 +71,19 @@ def test_what_nothing_lists_yet_is_listed_by_the_next_run(variant, session, tmp_
     before = uidls()
     [(inbox,)] = cql("SELECT mailboxId FROM .mailboxPathV3 WHERE namespace = '#private' AND user = %s AND mailboxName = 'INBOX'", account.user)
     # As a process leaves them that ends behind the messages' own rows.
+    latest = 0
     for table in lists:
         key, column = ("messageId", "size") if table == "pop3metadata" else ("uid", "messageId")
         for value, written in cql(f"SELECT {key}, writetime({column}) FROM .{table} WHERE mailboxId = %s", inbox):
             if written is not None:  # else a mark
+                latest = max(latest, written)
                 cql(f"DELETE FROM .{table} USING TIMESTAMP {written} WHERE mailboxId = %s AND {key} = %s", inbox, value)
+    if len(lists) == 2:
+        # A crash leaves no tombstones. Those of both rows would record an expunge, unless the primary row is newer.
+        for (message,) in cql("SELECT messageId FROM .imported WHERE mailboxId = %s", inbox):
+            [(text,)] = cql("SELECT JSON * FROM .imapUidTable WHERE messageId = %s", message)
+            row = {column: value for column, value in json.loads(text).items() if value is not None}
+            cql("INSERT INTO .imapUidTable JSON %s DEFAULT UNSET USING TIMESTAMP %s", json.dumps(row), latest + 10)
     for (source,) in cql("SELECT source FROM .imported WHERE mailboxId = %s", inbox):
         cql("UPDATE .imported SET sourceFlags = -1 WHERE mailboxId = %s AND source = %s", inbox, source)
     assert account.count() == 0
