@@ -62,6 +62,7 @@ def test_a_failing_job_is_reported_until_it_succeeds():
 def test_the_manual_lists_every_job():
     sources = "".join(path.read_text() for path in (ROOT / "src").rglob("*.c") if not path.name.endswith("_test.c"))
     names = re.findall(r'(?:ph_periodic_options\)\{\s*\.name = |new_job\(journal, )"([^"]+)"', sources)
+    names += ["retries", *re.findall(r'ph_retries_options\)\{[^}]*?\.name = "([^"]+)"', sources)]  # the first is the default
     section = (ROOT / "docs/tasks/monitoring.md").read_text().split("## Background jobs")[1].split("\n## ")[0]
     assert set(re.findall(r"`([\w-]+)`", "".join(re.findall(r"^\|[^|]*\|", section, re.M)))) == set(names)
     assert max(map(len, names)) <= 15
