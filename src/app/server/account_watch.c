@@ -6,6 +6,7 @@
 #include "app/server/account_watch.h"
 
 #include <pthread.h>
+#include <sodium.h>
 #include <stdlib.h>
 
 #include "account/address.h"
@@ -236,7 +237,9 @@ static int poll_store(struct ph_account_watch *watch, struct ph_error *err)
         ph_periodic_wake(watch->confirmer);
     }
     if (ph_interrupted_may_exist(watch->admin)) {
-        ph_periodic_wake_at(watch->completer, ph_after_ms(COMPLETE_AFTER_MS));
+        /* Servers that try at the same moment all give way, so their times must differ. */
+        ph_periodic_wake_at(watch->completer,
+                            ph_after_ms(COMPLETE_AFTER_MS + randombytes_uniform(COMPLETE_AFTER_MS)));
     }
     return result;
 }
