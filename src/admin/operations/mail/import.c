@@ -93,8 +93,8 @@ static int take_turn(struct ph_operation *op, struct ph_import_into *into, struc
     if (into->uid_validity == 0 || into->is_dry || into->only_looks) {
         return PH_OK;
     }
-    PH_TRY(ph_name_claim_take(op->admin, &into->user, 1, PH_CLAIM_OR_LOCALLY, out_claim, op->err));
-    into->looks_everywhere = *out_claim != NULL && !ph_name_claim_is_local(*out_claim);
+    PH_TRY(ph_name_claim_take(op->admin, &into->user, 1, PH_CLAIM_EVERYWHERE, out_claim, op->err));
+    into->looks_everywhere = *out_claim != NULL;
     return PH_OK;
 }
 
