@@ -10,7 +10,7 @@
 #include "store/task_row.h"
 #include "task/repair/scrub_parts.h"
 
-enum { LOOK_SECONDS = 3600 };
+enum { LOOK_SECONDS = 3600, RETRY_MS = 60 * 1000 };
 
 struct ph_schedule {
     struct ph_schedule_options options;
@@ -125,6 +125,9 @@ static int submit_due_tasks(void *ctx, struct ph_error *err)
         }
     }
     ph_arena_fini(&arena);
+    if (result != PH_OK || schedule->refusal.code != PH_OK) {
+        ph_periodic_wake_at(schedule->job, ph_after_ms(RETRY_MS));
+    }
     return result != PH_OK ? result : ph_fail(err, schedule->refusal.code, "%s", schedule->refusal.text);
 }
 
