@@ -398,7 +398,7 @@ void sim_audit(void)
     sim_sleep(SIM_GRACE); /* a leap would interrupt the deliveries that have just been released */
     sim_pass(SETTLING);
     /* The retry interval grows with a message's age, so mail that was paused for hours has the longest one. */
-    if (sim_relay_last_deferral() != 0) {
+    if (sim_relay_last_deferral() != 0 || sim_was_bounce_deferred()) {
         sim_pass(LONGEST_RETRY);
     }
     try_all_secrets();

@@ -158,8 +158,16 @@ WRAP(struct ph_view_list *, ph_snapshot_load, struct ph_mailboxes *mailboxes, st
     return list;
 }
 
+static bool was_bounce_deferred;
+
+bool sim_was_bounce_deferred(void)
+{
+    return was_bounce_deferred;
+}
+
 void sim_count_log_line(const char *line)
 {
+    was_bounce_deferred |= strstr(line, " event=dsn-deferred ") != NULL;
     for (const struct path *path = paths; path->name != NULL; path++) {
         if (path->event != NULL && strstr(line, path->event) != NULL) {
             sim_reach(path->name);

@@ -54,6 +54,7 @@ void sim_report(const char *format, ...) PH_PRINTF(1, 2);
 void sim_reach(const char *path);
 /* Counts the paths that a line of a server's log shows. */
 void sim_count_log_line(const char *line);
+bool sim_was_bounce_deferred(void);
 struct ph_arena *sim_arena(void);
 #define sim_printf(...) ph_arena_printf(sim_arena(), __VA_ARGS__)
 typedef PH_ARRAY(const char *) sim_words;
