@@ -164,8 +164,9 @@ void ph_problem_raise(const struct ph_log *log, const struct ph_problem *problem
         atomic_fetch_add(&problems->counts[next.id], 1);
     } else if (is_quiet(entry, &now_us)) {
         entry->problem.count = 0;
-    } else if (entry->problem.since_us < next.since_us) {
-        next.since_us = entry->problem.since_us;
+    } else {
+        next.since_us = entry->problem.since_us < next.since_us ? entry->problem.since_us : next.since_us;
+        next.last_us = entry->problem.last_us > next.last_us ? entry->problem.last_us : next.last_us;
     }
     const bool is_news = !is_shown(entry) || next.severity != entry->problem.severity;
     next.count = entry->problem.count + 1;

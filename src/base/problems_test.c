@@ -76,6 +76,16 @@ static void test_a_problem_keeps_its_beginning_until_it_is_cleared(void **state)
     assert_int_equal(f->wakes, 4);
 }
 
+static void test_an_older_record_does_not_end_a_problem(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t old_us = f->manual.real_us;
+    f->manual.real_us += ph_problem_kinds[PH_PROBLEM_CLEANUP].quiet_s * SECOND_US;
+    ph_problem_raise(&f->log, &(struct ph_problem){PH_PROBLEM_CLEANUP, "new"});
+    ph_problem_raise(&f->log, &(struct ph_problem){PH_PROBLEM_CLEANUP, "old", .last_us = old_us});
+    assert_int_equal(count(f), 1);
+}
+
 static void test_rare_failures_are_no_problem(void **state)
 {
     struct fixture *f = *state;
@@ -152,6 +162,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_problem_keeps_its_beginning_until_it_is_cleared, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(test_an_older_record_does_not_end_a_problem, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_rare_failures_are_no_problem, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_log_events_follow_their_rules_at_any_log_level, set_up,
                                         tear_down),

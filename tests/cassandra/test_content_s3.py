@@ -14,7 +14,7 @@ from one_node import DOMAIN
 from support.account import Account
 from support.certificates import Authority
 from support.posthouse import BINARY, Server
-from support.problems import assert_reported
+from support.problems import assert_reported, problems
 from support.s3 import BUCKET, OWNER, Service
 from support.tls_front import TlsFront
 
@@ -268,6 +268,26 @@ def test_what_could_not_be_removed_from_a_missing_bucket_is_named(server, servic
     assert service.objects("own") == left
     for path in left:
         path.unlink()
+
+
+def test_removals_that_a_stop_drops_are_a_problem_of_the_next_server(make_keyspace, service):
+    with Server(settings_of(make_keyspace, service, "dropped")) as server:
+        server.domain_add(DOMAIN)
+        account = add_user(server, "ann")
+        account.deliver(SMALL)
+        service.stop()
+        try:
+            with account.pop3() as client:
+                client.dele(1)
+            assert not problems(server, "content-left")
+            server.stop()
+        finally:
+            service.start()
+        for _ in range(2):
+            server.start()
+            assert_reported(server, "content-left")
+            server.stop()
+        assert service.objects("dropped")
 
 
 def test_while_the_key_is_refused_mail_waits_and_the_log_says_why(server, service, user):

@@ -16,6 +16,7 @@ from support import cql_relay
 from support.account import Account
 from support.jmap import Jmap, Refused
 from support.posthouse import Server
+from support.problems import assert_reported
 from support.process import until
 
 MAIL = b"Subject: one\r\n\r\nbody\r\n"
@@ -234,6 +235,7 @@ def test_a_backlog_of_repairs_does_not_hold_up_the_shutdown(site, is_slow):
         site.server.start()
     assert bool(abandoned) == is_slow, abandoned
     if is_slow:
+        assert_reported(site.server, "cleanup")
         repair(site.server, "fix-pop3-inconsistencies")
         repair(site.server, "solve-message-inconsistencies")
     wait_for_agreement(site, account, ids, "the shutdown")

@@ -110,12 +110,12 @@ json_t *ph_problem_item_for(const struct ph_admin *admin, const struct ph_grant 
     return shown;
 }
 
-static json_t *own_items(const struct ph_problem_watch *watch)
+static json_t *own_items(const struct ph_log *log)
 {
     PH_LOCAL_ARENA(arena);
     size_t count = 0;
     json_t *items = json_array();
-    const struct ph_problem *problems = ph_problems_list(watch->admin->log, &arena, &count);
+    const struct ph_problem *problems = ph_problems_list(log, &arena, &count);
     for (size_t i = 0; i < count; i++) {
         json_array_append_new(items, ph_problem_item(problems[i]));
     }
@@ -125,7 +125,7 @@ static json_t *own_items(const struct ph_problem_watch *watch)
 /* ---- Learning from the rows ---- */
 
 /* Gives the record the earlier beginnings in ROW. RESTORES also raises what a restart has dropped. */
-static void learn(const struct ph_problem_watch *watch, const json_t *row, bool is_own, bool restores)
+static void learn(const struct ph_log *log, const json_t *row, bool is_own, bool restores)
 {
     const json_t *items = json_object_get(row, "problems");
     for (size_t i = 0; i < json_array_size(items); i++) {
@@ -142,11 +142,29 @@ static void learn(const struct ph_problem_watch *watch, const json_t *row, bool 
                 continue;
             }
             if (restores && ph_problem_kinds[problem.id].survives_restart) {
-                ph_problem_raise(watch->admin->log, &problem);
+                ph_problem_raise(log, &problem);
             }
-            ph_problem_backdate(watch->admin->log, &problem);
+            ph_problem_backdate(log, &problem);
         }
     }
+}
+
+void ph_problem_survivors_raise(const struct ph_log *log, const json_t *row)
+{
+    learn(log, row, true, true);
+}
+
+json_t *ph_problem_survivors(const struct ph_log *log)
+{
+    json_t *items = own_items(log);
+    for (size_t i = json_array_size(items); i-- > 0;) {
+        if (ph_json_number(json_array_get(items, i), "last_s") == 0) {
+            json_array_remove(items, i);
+        }
+    }
+    json_t *row = json_array_size(items) == 0 ? NULL : json_pack("{s:O}", "problems", items);
+    json_decref(items);
+    return row;
 }
 
 static bool is_running(const struct ph_problem_watch *watch, const json_t *row)
@@ -185,7 +203,7 @@ static int read_rows(struct ph_problem_watch *watch, json_t *rows, struct ph_err
     if (result == PH_OK && !watch->has_read) {
         watch->has_read = true;
         watch->earlier = json_deep_copy(json_object_get(rows, watch->key));
-        learn(watch, watch->earlier, true, true);
+        learn(watch->admin->log, watch->earlier, true, true);
     }
     pthread_mutex_unlock(&watch->lock);
     json_object_del(rows, watch->key);
@@ -198,10 +216,10 @@ static int read_rows(struct ph_problem_watch *watch, json_t *rows, struct ph_err
 static void learn_all(struct ph_problem_watch *watch, json_t *rows)
 {
     pthread_mutex_lock(&watch->lock);
-    learn(watch, watch->earlier, true, false);
+    learn(watch->admin->log, watch->earlier, true, false);
     pthread_mutex_unlock(&watch->lock);
     for (void *at = json_object_iter(rows); at != NULL; at = json_object_iter_next(rows, at)) {
-        learn(watch, json_object_iter_value(at), false, false);
+        learn(watch->admin->log, json_object_iter_value(at), false, false);
         check_server(watch, json_object_iter_key(at), json_object_iter_value(at));
     }
 }
@@ -266,7 +284,7 @@ json_t *ph_problem_watch_list(struct ph_problem_watch *watch)
     json_auto_t *rows = json_object();
     const int result = read_rows(watch, rows, &err);
     learn_all(watch, rows);
-    json_auto_t *own = own_items(watch);
+    json_auto_t *own = own_items(watch->admin->log);
     if (result != PH_OK && is_in_cluster(watch)) {
         char text[sizeof err.text + 64];
         (void)snprintf(text, sizeof text, "cannot read the problems of the other servers: %s", err.text);
@@ -390,7 +408,7 @@ static int run(void *ctx, struct ph_error *err)
         watch->earlier = NULL;
         pthread_mutex_unlock(&watch->lock);
     }
-    json_t *own = own_items(watch);
+    json_t *own = own_items(watch->admin->log);
     const int result = read == PH_OK ? store(watch, own, false, err) : read;
     if (watch->mail != NULL && is_reporting) {
         send_mail(watch, own, rows, read == PH_OK);
@@ -440,15 +458,6 @@ const struct ph_problem_watch_options *ph_problem_watch_options(const struct ph_
     return &watch->options;
 }
 
-static bool has_survivor(const json_t *items)
-{
-    size_t i = 0;
-    while (i < json_array_size(items) && ph_json_number(json_array_get(items, i), "last_s") == 0) {
-        i++;
-    }
-    return i < json_array_size(items);
-}
-
 void ph_problem_watch_free(struct ph_problem_watch **watch_ptr)
 {
     struct ph_problem_watch *watch = *watch_ptr;
@@ -458,18 +467,15 @@ void ph_problem_watch_free(struct ph_problem_watch **watch_ptr)
     ph_problems_set_wake(watch->admin->log, NULL, NULL);
     ph_periodic_free(&watch->job);
     *watch_ptr = NULL;
-    json_t *own = own_items(watch);
-    if (!watch->has_read && has_survivor(own)) { /* those of the previous process must survive too */
-        json_t *rows = json_object();
+    json_auto_t *survivors = ph_problem_survivors(watch->admin->log);
+    if (!watch->has_read && survivors != NULL) { /* those of the previous process must survive too */
+        json_auto_t *rows = json_object();
         (void)!read_rows(watch, rows, &(struct ph_error){0});
-        json_decref(rows);
-        json_decref(own);
-        own = own_items(watch);
     }
-    if (watch->stored != NULL || has_survivor(own)) {
+    if (watch->stored != NULL || survivors != NULL) {
+        json_auto_t *own = own_items(watch->admin->log);
         (void)!store(watch, own, true, &(struct ph_error){0});
     }
-    json_decref(own);
     json_decref(watch->stored);
     json_decref(watch->earlier);
     ph_problem_mail_free(&watch->mail);

@@ -36,6 +36,10 @@ const struct ph_problem_watch_options *ph_problem_watch_options(const struct ph_
 /* Returns a new list of the items of all servers, the worst first. It runs no check. If the store cannot be read, one item says so. */
 json_t *ph_problem_watch_list(struct ph_problem_watch *watch);
 
+/* Returns a new row (rows.h) with the problems that survive a restart, or NULL if there is none. The second function raises them again. */
+json_t *ph_problem_survivors(const struct ph_log *log);
+void ph_problem_survivors_raise(const struct ph_log *log, const json_t *row);
+
 json_t *ph_problem_item(struct ph_problem problem);
 enum ph_severity ph_problem_item_severity(const json_t *item);
 /* Returns a new ITEM as the holder of GRANT, which may be NULL, is shown it. Returns NULL if they may not see it. */

@@ -646,7 +646,7 @@ static int start(struct ph_server *server, struct ph_error *err)
     return result;
 }
 
-static void undo(struct ph_server *server, bool is_clean)
+static void undo(struct ph_server *server, bool has_started, bool is_clean)
 {
     ph_http_services_close(&server->http);
     ph_server_end_work(server);
@@ -667,6 +667,9 @@ static void undo(struct ph_server *server, bool is_clean)
     }
     if (server->layers.config != NULL) {
         ph_layers_close(&server->layers);
+    }
+    if (has_started) {
+        ph_server_keep_problems(server);
     }
     ph_sendmail_spool_close(&server->sendmail_spool);
     ph_sendmail_listener_fini(&server->sendmail);
@@ -717,7 +720,7 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
         ph_log_end(&line);
         ph_notify_failed(err.text);
     }
-    undo(server, result == PH_OK);
+    undo(server, has_started, result == PH_OK);
     ph_periodics_free(&server->log.jobs);
     ph_problems_free(&server->log.problems);
     if (has_started) {

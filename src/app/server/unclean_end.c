@@ -9,7 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/problems/watch.h"
 #include "base/local.h"
+
+#define PROBLEMS_FILE "problems.json"
 
 /* Returns whether a server was recorded as running. */
 static bool exchange(const struct ph_server *server, bool is_running)
@@ -28,8 +31,20 @@ static bool exchange(const struct ph_server *server, bool is_running)
     return was_running;
 }
 
+static int open_problems(const struct ph_server *server, int flags)
+{
+    PH_LOCAL_HEAP char *path = ph_layers_path(server->config, PROBLEMS_FILE);
+    return open(path, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
+}
+
 void ph_server_note_start(const struct ph_server *server)
 {
+    const int fd = open_problems(server, O_RDONLY);
+    if (fd >= 0) {
+        json_auto_t *row = json_loadfd(fd, 0, NULL);
+        ph_problem_survivors_raise(&server->log, row);
+        close(fd);
+    }
     if (exchange(server, true)) {
         ph_log_event(&server->log, PH_LOG_WARNING, "unclean-end",
                      "it crashed or was killed, or the machine lost power");
@@ -39,4 +54,19 @@ void ph_server_note_start(const struct ph_server *server)
 void ph_server_note_stop(const struct ph_server *server)
 {
     (void)exchange(server, false);
+}
+
+void ph_server_keep_problems(const struct ph_server *server)
+{
+    if (server->config->root->store.engine != PH_CONFIG_ENGINE_CASSANDRA) {
+        return;
+    }
+    json_auto_t *row = ph_problem_survivors(&server->log);
+    const int fd = open_problems(server, O_WRONLY | O_TRUNC | (row == NULL ? 0 : O_CREAT));
+    if (fd >= 0) {
+        if (row != NULL && json_dumpfd(row, fd, JSON_COMPACT) == 0) {
+            (void)fsync(fd);
+        }
+        close(fd);
+    }
 }
