@@ -137,6 +137,19 @@ static void remove_orphans(const struct sim_step *step)
 
 /* ---- Leftovers ---- */
 
+/* Reports whether the run had one of the manual's causes of orphans: a fault, or copies whose deletions can meet. */
+static bool may_leave_orphans(void)
+{
+    for (size_t i = 0; i < sim_history.events.count; i++) {
+        const struct sim_event *event = sim_history.events.items[i];
+        const bool is_fault = event->text == event->action && event->action != sim_wait_action.name;
+        if (is_fault || event->outcome == SIM_UNKNOWN || event->kind == SIM_COPY) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Describes content or a row that is older than all remaining mail, or returns NULL. Other tables keep rows on purpose. */
 static const char *find_orphan(void)
 {
@@ -154,7 +167,9 @@ static const char *find_orphan(void)
     }
     struct ph_buf row = PH_BUF(SIZE_MAX);
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
-        if (sim_cassandra_find_row_before(tables[i], sim_now() - ORPHAN_AGE, &row)) {
+        /* An interrupted expunge can leave an entry of the email index (docs/internals/email-index.md#entries-are-hints). */
+        const bool may_stay = strcmp(tables[i], "emailbythread") == 0 && may_leave_orphans();
+        if (!may_stay && sim_cassandra_find_row_before(tables[i], sim_now() - ORPHAN_AGE, &row)) {
             return sim_printf("a row of %s %s", tables[i], ph_buf_cstr(&row));
         }
     }
@@ -164,19 +179,6 @@ static const char *find_orphan(void)
 static bool has_queued_mail(void)
 {
     return json_array_size(sim_admin(0, "queue list", NULL).items) > 0;
-}
-
-/* Reports whether the run had one of the manual's causes of orphans: a fault, or copies whose deletions can meet. */
-static bool may_leave_orphans(void)
-{
-    for (size_t i = 0; i < sim_history.events.count; i++) {
-        const struct sim_event *event = sim_history.events.items[i];
-        const bool is_fault = event->text == event->action && event->action != sim_wait_action.name;
-        if (is_fault || event->outcome == SIM_UNKNOWN || event->kind == SIM_COPY) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static void judge_leftovers(void)

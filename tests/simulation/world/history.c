@@ -49,6 +49,11 @@ static void update_force(void)
     }
 }
 
+bool sim_may_lack_modseq(const struct sim_event *change, int64_t time)
+{
+    return change->in_force > time - (change->outcome == SIM_UNKNOWN ? SIM_MINUTE : 0);
+}
+
 void sim_disturb(int64_t until)
 {
     update_force();

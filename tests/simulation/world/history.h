@@ -221,6 +221,9 @@ static inline bool sim_has_profile(const char *profile)
     return strcmp(sim_settings.profile, profile) == 0;
 }
 
+/* Reports whether IMAP may not announce CHANGE yet at TIME. Readers wait a minute for a writer that has not finished. */
+bool sim_may_lack_modseq(const struct sim_event *change, int64_t time);
+
 static inline bool sim_uses(const struct sim_event *event, const char *protocol)
 {
     return event->key != NULL && strcmp(event->key, protocol) == 0;

@@ -38,14 +38,13 @@ static bool may_have_left(const struct sim_item *item, const struct sim_event *l
     return false;
 }
 
-/* A change is visible a moment before it gets its MODSEQ. If its writer did not finish, readers wait a minute for that. */
+/* A change is visible a moment before it gets its MODSEQ. */
 static bool may_be_changing(const struct sim_item *item, const struct sim_event *listing)
 {
     const struct sim_event *event;
     for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
-        const int64_t delay = event->outcome == SIM_UNKNOWN ? SIM_MINUTE : 0;
         if (event->kind == SIM_FLAG_CHANGE && event->message == item->message &&
-            event->start < listing->end && event->in_force > listing->start - delay) {
+            event->start < listing->end && sim_may_lack_modseq(event, listing->start)) {
             return true;
         }
     }

@@ -89,7 +89,7 @@ static bool may_have_lost_object(const struct sim_event *event)
         const bool removes = other->kind == SIM_DELETION || other->kind == SIM_COPY ||
                              other->kind == SIM_FOLDER_DELETION || other->kind == SIM_FOLDER_RENAME;
         if (removes && other->source != event->source && (other->people & event->people) != 0 &&
-            other->start <= event->end && other->in_force > event->source->start) {
+            other->start <= event->end && sim_may_lack_modseq(other, event->source->start)) {
             return true;
         }
     }
@@ -115,6 +115,10 @@ static bool has_cause(const struct sim_event *event, sim_set people)
     if (sim_starts(event->reply, "OK") || sim_starts(event->reply, "452 4.2.2") ||
         strstr(event->reply, "maxConcurrentRequests") != NULL || may_be_interrupted(event, people)) {
         return true;
+    }
+    if (strstr(event->reply, "cannot read the shared accounts") !=
+        NULL) { /* their owner's name is changing */
+        return may_be_interrupted(event, ~people);
     }
     if (sim_starts(event->reply, "-ERR [IN-USE]")) {
         return may_be_locked(event);
