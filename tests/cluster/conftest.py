@@ -25,7 +25,7 @@ KEYSPACES = {"lwt-free": KEYSPACE, "deferred": "deferred"}
 def pytest_collection_modifyitems(items):
     # Those with clusters of their own come before the one that stays: addresses are the same. Last comes what leaves rounds of Paxos behind:
     # the others say that there was none, and a node that is restarted writes them again.
-    order = ["test_operations.py", "", "test_deferred.py"]
+    order = ["test_procedures.py", "", "test_deferred.py"]
     items.sort(key=lambda item: order.index(item.path.name if item.path.name in order else ""))
 
 

@@ -89,9 +89,9 @@ class Scenario:
 
     # ---- Judgement ----
 
-    def judge(self, is_repaired=False, deliveries=50):
+    def judge(self, is_repaired=False, deliveries=50, tolerated=()):
         """Everything that clients were told is true in the end, in every datacenter, and in the tables. `is_repaired`: what
-        replicas lack is brought to them first, as after the loss of a node."""
+        replicas lack is brought to them first, as after the loss of a node. `tolerated`: kinds of violation that are expected."""
         self.history.fault("judgement")
         if is_repaired:
             with self.cluster.session(level=ConsistencyLevel.ALL, timeout=60) as session:
@@ -103,7 +103,9 @@ class Scenario:
         for datacenter, maildrops in readings.items():
             with self.cluster.session(datacenter) as session:
                 found = tables.read_tables(session, self.keyspace)
-            violations += tables.check_tables(found, maildrops, self.history.events)
+            is_on_s3 = self.places[0].config["store"].get("content") == "s3"
+            violations += tables.check_tables(found, maildrops, self.history.events, is_on_s3)
+        violations = [violation for violation in violations if violation.kind not in tolerated]
         counts = history_checker.summary(self.history.events)
         print(counts, {name: sum(map(len, one.values())) for name, one in readings.items()})
         with verdict():

@@ -57,7 +57,7 @@ def read_tables(session, keyspace):
     return found
 
 
-def check_tables(tables, maildrops, events):
+def check_tables(tables, maildrops, events, is_on_s3=False):
     """Violations of kind `table`. `maildrops`: {user: [Held]} of one datacenter in the end."""
     found = []
     orphans = 0
@@ -72,7 +72,7 @@ def check_tables(tables, maildrops, events):
         found += [f"{user}: {message} is shown, and not in pop3metadata" for message in shown - drop.keys()]
         found += [f"{user}: {message} is in pop3metadata, and not shown" for message in drop.keys() - shown]
         for message in shown:
-            found += [f"{user}: {message}: {what}" for what in faults_of(message, drop, truth, projection, tables.content)]
+            found += [f"{user}: {message}: {what}" for what in faults_of(message, drop, truth, projection, None if is_on_s3 else tables.content)]
         for name, rows, columns in (("imapUidTable", truth, TRUTH_COLUMNS), ("messageIdTable", projection, listed)):
             for message, row in rows.items():
                 lacking = [column for column in columns if getattr(row, column) is None]
@@ -94,7 +94,7 @@ def faults_of(message, drop, truth, projection, content):
         faults.append(f"its UID is {row.uid} in imapUidTable, {other.uid} in messageIdTable")
     if drop.get(message) != row.fullcontentoctets:
         faults.append(f"its size is {row.fullcontentoctets} in imapUidTable, {drop.get(message)} in pop3metadata")
-    for name in ("headercontent", "bodycontent"):
+    for name in () if content is None else ("headercontent", "bodycontent"):
         blob = getattr(row, name)
         # A blob may be compressed; that it is whole was seen when its message was fetched.
         size, there = content.get(uuid.UUID(blob.split("+")[0]), (None, 0)) if blob else (0, 0)  # +N: messages that share it

@@ -65,7 +65,7 @@ partitioner: org.apache.cassandra.dht.Murmur3Partitioner
 num_tokens: {tokens}
 endpoint_snitch: GossipingPropertyFileSnitch
 dynamic_snitch: false
-auto_bootstrap: false
+auto_bootstrap: {bootstraps}
 seed_provider:
   - class_name: org.apache.cassandra.locator.SimpleSeedProvider
     parameters: [{{seeds: "{seeds}"}}]
@@ -151,11 +151,13 @@ class Node:
 
     def __init__(self, directory, address="127.0.0.1", port=None, storage_port=None, datacenter="dc1", seeds=None,
                  token=None, heap_mib=512, commitlog="periodic", has_passwords=False, tls=None, is_durable=False,
-                 is_measured=False, prefix=(), patience=1, jmx_port=None, settings="", version=VERSION):  # fmt: skip
+                 is_measured=False, prefix=(), patience=1, jmx_port=None, settings="", version=VERSION,
+                 ring_delay_ms=60000, jvm_options=()):  # fmt: skip
         """`seeds`: addresses with ports; the node itself if none. `token`: its only one, else four by chance.
         `tls`: (certificate, key) as PEM files. `prefix`: what runs the command, such as nsenter.
         `patience`: its timeouts are so many times those that Cassandra ships. `jmx_port`: of 127.0.0.1 where `prefix` leads;
-        nodetool wants it. `settings`: more lines of cassandra.yaml. `version`: of Cassandra; the POM's if empty."""
+        nodetool wants it. `settings`: more lines of cassandra.yaml. `version`: of Cassandra; the POM's if empty.
+        `ring_delay_ms`: the limit for its first gossip with a seed, and its pause when it joins or leaves the ring."""
         self.directory = pathlib.Path(directory).resolve()
         self.address = address
         if port is None:
@@ -179,6 +181,9 @@ class Node:
         self.jmx_port = jmx_port
         self.settings = settings
         self.version = version
+        self.ring_delay_ms = ring_delay_ms
+        self.bootstraps = False
+        self.jvm_options = list(jvm_options)
         self.process = None
         self.is_begun = False  # it was started once, and belongs to its cluster
 
@@ -192,7 +197,7 @@ class Node:
         text = CONFIGURATION.format(
             tokens=1 if self.token is not None else 4, seeds=self.seeds, address=self.address,
             storage_port=self.storage_port, ssl_storage_port=self.ssl_storage_port, port=self.port,
-            directory=self.directory, memtable_mib=max(32, self.heap_mib // 6),
+            bootstraps=str(self.bootstraps).lower(), directory=self.directory, memtable_mib=max(32, self.heap_mib // 6),
             # Every test has a keyspace, each with some hundred statements: what is thrown out in the midst of a request fails it.
             statements_mib=max(8, self.heap_mib // 24),
             **{name: int(ms * self.patience) for name, ms in TIMEOUTS_MS.items()})  # fmt: skip
@@ -230,7 +235,7 @@ class Node:
             "logback.configurationFile": f"file://{self.directory}/logback.xml",
             "cassandra-foreground": "yes",
             # So long the first gossip with a seed may take; a node alone waits for nobody.
-            "cassandra.ring_delay_ms": "100" if self.is_alone else "60000",
+            "cassandra.ring_delay_ms": "100" if self.is_alone else str(self.ring_delay_ms),
             "cassandra.skip_wait_for_gossip_to_settle": "0",
             "cassandra.superuser_setup_delay_ms": "0",
             # Nine seconds of every start, for an estimate that a thousandth of them gives as well.
@@ -256,7 +261,7 @@ class Node:
         return [
             *self.prefix, java(), f"-Xms{self.heap_mib}m", f"-Xmx{self.heap_mib}m", "-Xss256k", *collector,
             *([] if self.is_measured else ["-XX:TieredStopAtLevel=1"]),
-            "-XX:+ExitOnOutOfMemoryError", "-XX:-UsePerfData", *agent, *MODULES,
+            "-XX:+ExitOnOutOfMemoryError", "-XX:-UsePerfData", *agent, *MODULES, *self.jvm_options,
             *(f"-D{name}={value}" for name, value in properties.items()),
             "-classpath", ":".join(str(path) for path in jars(self.version)), "org.apache.cassandra.service.CassandraDaemon",
         ]  # fmt: skip
@@ -346,6 +351,11 @@ class Node:
         """Ends it for good, once it was decommissioned."""
         self.kill()
         self.is_begun = False
+
+    def wipe(self):
+        """Ends it and deletes its data, as when its disk fails."""
+        self.leave()
+        shutil.rmtree(self.directory / "data")
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)

@@ -28,7 +28,7 @@ from cassandra.cluster import Cluster as Client
 from cassandra.policies import DCAwareRoundRobinPolicy, RetryPolicy, WhiteListRoundRobinPolicy
 from cassandra.query import SimpleStatement
 
-from support.cassandra import CQL_PORT, STORAGE_PORT, Node
+from support.cassandra import CQL_PORT, STORAGE_PORT, Node, jars
 from support.link import MTU, Namespace, new_link
 from support.process import WITH_US
 
@@ -118,6 +118,7 @@ class Cluster:
             raise
 
     def build(self):
+        jars()  # the namespace reaches no registry
         enter_namespace()
         state["clusters"] += 1
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="posthouse-cluster-"))

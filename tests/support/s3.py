@@ -48,7 +48,8 @@ def program():
 class Service:
     """One bucket, `mail`, in a directory. A context manager; stop() and start() in between are what tests are about."""
 
-    def __init__(self, directory):
+    def __init__(self, directory, host="127.0.0.1"):
+        self.host = host
         self.directory = pathlib.Path(directory)
         self.root = self.directory / "root"
         (self.root / BUCKET).mkdir(parents=True)
@@ -56,9 +57,9 @@ class Service:
         self.key_file.write_text(f"{ACCESS_KEY}\n{SECRET_KEY}\n")
         self.key_file.chmod(0o600)
         with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
+            probe.bind((host, 0))
             self.port = probe.getsockname()[1]
-        self.endpoint = f"http://127.0.0.1:{self.port}"
+        self.endpoint = f"http://{host}:{self.port}"
         self.process = None
 
     def settings(self, **changes):
@@ -66,14 +67,14 @@ class Service:
         return {"endpoint": self.endpoint, "bucket": BUCKET, "key_file": str(self.key_file), "timeout_ms": 2000, **changes}
 
     def start(self, secret=SECRET_KEY):
-        command = [*WITH_US, program(), "--host", "127.0.0.1", "--port", str(self.port), "--access-key", ACCESS_KEY,
+        command = [*WITH_US, program(), "--host", self.host, "--port", str(self.port), "--access-key", ACCESS_KEY,
                    "--secret-key", secret, self.root]  # fmt: skip
         with open(self.directory / "log", "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
         deadline = time.monotonic() + START_SECONDS
         while True:
             try:
-                socket.create_connection(("127.0.0.1", self.port), timeout=5).close()
+                socket.create_connection((self.host, self.port), timeout=5).close()
                 return self
             except OSError:
                 assert self.process.poll() is None, (self.directory / "log").read_text()[-4000:]
