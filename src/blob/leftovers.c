@@ -30,6 +30,7 @@ struct awaiting {
     struct ph_plan_hook hook;
     struct ph_leftovers *owner;
     bool is_after;
+    bool has_ended;
     struct ph_leftover leftover;
 };
 
@@ -91,8 +92,9 @@ void ph_leftovers_now(struct ph_leftovers *leftovers, const struct ph_leftover *
 static void done(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
 {
     (void)plan;
-    const struct awaiting *awaiting = (const struct awaiting *)hook;
+    struct awaiting *awaiting = (struct awaiting *)hook;
     bool is_due = awaiting->is_after ? result == PH_OK : result != PH_OK && result != PH_EUNKNOWN_OUTCOME;
+    awaiting->has_ended = true;
     if (is_due) {
         ph_leftovers_now(awaiting->owner, &awaiting->leftover);
     }
@@ -117,6 +119,15 @@ void ph_leftovers_unless(struct ph_leftovers *leftovers, struct ph_plan *plan,
                          const struct ph_leftover *leftover)
 {
     await(leftovers, plan, leftover, false);
+}
+
+void ph_leftovers_give_back(struct ph_plan *plan)
+{
+    for (struct ph_plan_hook *hook = plan->hooks; hook != NULL; hook = hook->next) {
+        if (hook->done == done && !((const struct awaiting *)hook)->has_ended) {
+            done(plan, hook, PH_EUNAVAILABLE);
+        }
+    }
 }
 
 unsigned ph_leftovers_waiting(struct ph_leftovers *leftovers)

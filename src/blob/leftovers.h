@@ -40,6 +40,8 @@ void ph_leftovers_after(struct ph_leftovers *leftovers, struct ph_plan *plan,
 /* When PLAN has failed and that is sure. */
 void ph_leftovers_unless(struct ph_leftovers *leftovers, struct ph_plan *plan,
                          const struct ph_leftover *leftover);
+/* Removes the content that was uploaded for PLAN, unless that was submitted. Its message ids must never be used again. */
+void ph_leftovers_give_back(struct ph_plan *plan);
 /* Now. */
 void ph_leftovers_now(struct ph_leftovers *leftovers, const struct ph_leftover *leftover);
 /* How many wait. */

@@ -40,6 +40,8 @@ static struct ph_leftovers *make(struct clearer *clearer, struct ph_log *log)
     return ph_leftovers_new(&options);
 }
 
+enum { ABANDONED = 1 };
+
 static void finish_plan(struct ph_leftovers *leftovers, bool is_after, int result)
 {
     struct ph_arena arena;
@@ -52,9 +54,10 @@ static void finish_plan(struct ph_leftovers *leftovers, bool is_after, int resul
     } else {
         ph_leftovers_unless(leftovers, &plan, &leftover);
     }
-    for (struct ph_plan_hook *hook = plan.hooks; hook != NULL; hook = hook->next) {
+    for (struct ph_plan_hook *hook = plan.hooks; result != ABANDONED && hook != NULL; hook = hook->next) {
         hook->done(&plan, hook, result);
     }
+    ph_leftovers_give_back(&plan);
     ph_arena_fini(&arena);
 }
 
@@ -66,8 +69,9 @@ static void a_plan_that_is_done_lets_go(void **state)
         int result;
         unsigned calls;
     } cases[] = {
-        {true, PH_OK, 1},  {true, PH_EUNAVAILABLE, 0},  {true, PH_EUNKNOWN_OUTCOME, 0},
-        {false, PH_OK, 0}, {false, PH_EUNAVAILABLE, 1}, {false, PH_EUNKNOWN_OUTCOME, 0},
+        {true, PH_OK, 1},     {true, PH_EUNAVAILABLE, 0},  {true, PH_EUNKNOWN_OUTCOME, 0},
+        {false, PH_OK, 0},    {false, PH_EUNAVAILABLE, 1}, {false, PH_EUNKNOWN_OUTCOME, 0},
+        {true, ABANDONED, 0}, {false, ABANDONED, 1},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct clearer clearer = {.blobs = 0};

@@ -10,6 +10,7 @@
  * A delayed or quarantined message is only queued, with its recipients as they were named. It passes here again later (resume.h).
  */
 #include "base/wait.h"
+#include "blob/leftovers.h"
 #include "db/reserve.h"
 #include "delivery/counting.h"
 #include "delivery/expand/former_holders.h"
@@ -178,6 +179,7 @@ static void store(struct ph_delivery *delivery, const struct ph_trace *trace, in
     }
     if (rc != PH_OK || delivery->is_dry_run) {
         ph_quota_give_back(delivery->plan);
+        ph_leftovers_give_back(delivery->plan);
         ph_sending_limits_give_back(delivery->plan);
         end(delivery, rc);
         return;

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "blob/leftovers.h"
 #include "blob/spool_pool.h"
 #include "imap/cmd/append-private.h"
 #include "imap/place.h"
@@ -30,6 +31,7 @@ void ph_imap_forget_append(struct ph_imap_session *session)
     struct ph_imap_append *append = session->append;
     if (append != NULL) {
         ph_quota_give_back(&append->plan);
+        ph_leftovers_give_back(&append->plan);
         ph_imap_url_close(&append->source);
         ph_arena_fini(&append->line_arena);
         ph_spool_fini(&append->spool);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "jmap/email/append.h"
 
+#include "blob/leftovers.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/message/properties.h"
 #include "mailbox/user/quota.h"
@@ -91,6 +92,7 @@ int ph_jmap_append(struct ph_jmap_call *call, const struct ph_jmap_append *appen
         result = ph_db_apply(ph_mailboxes_db(mailboxes), &plan, call->err);
     } else {
         ph_quota_give_back(&plan);
+        ph_leftovers_give_back(&plan);
     }
     struct ph_mailbox first;
     if (result == PH_OK && append->name_count > 1) {
