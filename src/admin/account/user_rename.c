@@ -18,6 +18,7 @@
 #include "admin/account/name_claim.h"
 #include "auth/password/user_password.h"
 #include "base/local.h"
+#include "mailbox/counts/counts.h"
 #include "mailbox/user/move.h"
 #include "store/account/user.h"
 
@@ -104,6 +105,18 @@ static int move_last(struct renaming *r)
     return ph_account_move(&job, PH_ACCOUNT_RENAME_LAST, r->to);
 }
 
+/* Mail that has not replicated yet is announced only under the old name. Counting it in every datacenter also copies its rows. */
+static int count_mail(struct renaming *r)
+{
+    if (!ph_mailboxes_caps(r->admin->mailboxes)->writes_arrive_late) {
+        return PH_OK;
+    }
+    const bool was_everywhere = ph_db_set_everywhere(true);
+    const int result = ph_counts_rebuild(r->admin->mailboxes, r->to, r->err);
+    (void)ph_db_set_everywhere(was_everywhere);
+    return result;
+}
+
 static int salt_old_name(struct renaming *r)
 {
     const struct ph_account_job job = job_of(r, r->from);
@@ -143,8 +156,8 @@ static bool is_done(struct renaming *r)
 static int run(struct renaming *r)
 {
     static int (*const steps[])(struct renaming * r) = {
-        begin,         await_nodes, learn_settings, add_user,        pass_identity, move_first,
-        salt_old_name, await_nodes, move_last,      remove_old_user, end,
+        begin,         await_nodes, learn_settings, add_user,   pass_identity,   move_first,
+        salt_old_name, await_nodes, move_last,      count_mail, remove_old_user, end,
     };
     const struct ph_account_job jobs[] = {job_of(r, r->from), job_of(r, r->to)};
     int result = ph_interrupted_settle_name(&jobs[0]);
