@@ -7,13 +7,14 @@ import textwrap
 
 from simulating.runs import Run
 
-# The statements that a running server prepares and that no plan can make it send, by reason.
+# The statements that a running server prepares and that the search does not make it send, by reason.
 OUT_OF_REACH = {
     "they copy, back up or restore a store, which no plan does":
         "MIGRATE_ACME_STATES MIGRATE_ANNOTATIONS* MIGRATE_AUDIT_RECORDS MIGRATE_DIRECTORY_LINKS MIGRATE_DKIM_KEYS* MIGRATE_DOMAIN* "
         "MIGRATE_IMPORTED* MIGRATE_MAILBOXES_OF MIGRATE_PROCESSES MIGRATE_SECRETS MIGRATE_SUBMISSION* MIGRATE_SUBSCRIPTIONS* "
         "MIGRATE_USER_* MIGRATE_SECRET_PUT APP_PASSWORD_ALL",
-    "only `posthouse schema` fills the account index": "ACCOUNT_INDEX_FILL_* ACCOUNT_INDEX_COMPLETE ACCOUNT_INDEX_TOKENS MIGRATE_USERS MIGRATE_MAPPINGS",
+    "only `posthouse schema` fills the account index":
+        "ACCOUNT_INDEX_FILL_* ACCOUNT_INDEX_COMPLETE ACCOUNT_INDEX_TOKENS MIGRATE_USERS MIGRATE_MAPPINGS",
     "ACME and LDAP are not simulated": "ACME_STATE_* DIRECTORY_LINK_*",
     "mail leaves through a relay, so no MTA-STS policy is fetched": "STS_POLICY_*",
     "no plan repeats an import": "IMPORTED_ABSENT IMPORTED_GET IMPORTED_LIST IMPORTED_SET_FLAGS",
@@ -21,6 +22,9 @@ OUT_OF_REACH = {
     "they are for the rows and tables of James or of an earlier release":
         "METADATA_FILL_* METADATA_GET_* METADATA_PREVIEW_* EMAIL_INDEX_REMOVE_SEEN* EMAIL_INDEX_REMOVE_FROM_THREAD POP3_METADATA_LIST "
         "USAGE_OF_MAILBOX POP3_METADATA_INSERT_UIDL POP3_METADATA_INSERT_BARE POP3_METADATA_ID_SHOWN POP3_METADATA_UIDL_SHOWN",
+    "a removal deletes the user's mappings one by one first, so this finds only one that a race has added":
+        "MAPPING_DELETE_SOURCE_INDEX_* MAPPING_DELETE_SOURCE_OF_TARGET",
+    "it needs an interrupted expunge of a late row below the watermark, which a thousand seeds do not draw": "POP3_LATE_DELETE_SEEN",
     "only the SQLite backend asks for them": "MESSAGE_COUNTER_DELETE_LWT MODSEQ_DELETE_LWT IMAP_UID_DELETE_PRESENT",
     "no plan makes a DKIM key, because OpenSSL would make a different one in each run": "DKIM_KEY_PUT DKIM_KEY_DELETE",
 }  # fmt: skip

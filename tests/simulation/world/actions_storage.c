@@ -188,6 +188,7 @@ static void judge_leftovers(void)
     }
     const struct sim_answer answer = may_leave_orphans() ? sim_admin(0, "remove-orphaned-content", NULL)
                                                          : (struct sim_answer){.error = "nothing failed"};
+    sim_sleep(SIM_GRACE); /* its deletions reach every replica */
     const char *orphan = find_orphan();
     if (orphan != NULL) {
         sim_violation("content-left", 0, "%s outlasts its mail: %s", orphan,

@@ -110,6 +110,19 @@ static bool may_have_lost_folder(const struct sim_event *delivery, sim_set peopl
     return false;
 }
 
+/* A listing row can replicate before its content. */
+static bool may_lack_content(const struct sim_event *event)
+{
+    const struct sim_event *other;
+    for (size_t i = 0; (other = sim_event_at(i)) != NULL && other->start <= event->end; i++) {
+        if (other->message != 0 && sim_origin_of(other->message) == other && other->in_force > event->start &&
+            other->server % SIM_DATACENTERS != event->server % SIM_DATACENTERS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool has_cause(const struct sim_event *event, sim_set people)
 {
     if (sim_starts(event->reply, "OK") || sim_starts(event->reply, "452 4.2.2") ||
@@ -119,6 +132,10 @@ static bool has_cause(const struct sim_event *event, sim_set people)
     if (strstr(event->reply, "cannot read the shared accounts") !=
         NULL) { /* their owner's name is changing */
         return may_be_interrupted(event, ~people);
+    }
+    if (!event->is_calm && strstr(event->reply, "Cannot read the message now") != NULL &&
+        may_lack_content(event)) {
+        return true;
     }
     if (sim_starts(event->reply, "-ERR [IN-USE]")) {
         return may_be_locked(event);
