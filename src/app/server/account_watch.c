@@ -297,10 +297,10 @@ static uint64_t take_mark(void *ctx)
 static bool begin_turn(void *ctx, const char *user, uint64_t mark)
 {
     const struct ph_account_watch *watch = ctx;
-    const struct ph_bytes name = ph_bytes_first(ph_bytes_str(user), sizeof session.user);
-    return ph_name_guard_begin_session(&session.guard, watch->admin->accounts,
-                                       ph_bytes_of(memcpy(session.user, name.ptr, name.len), name.len), mark,
-                                       NULL) == PH_OK;
+    const size_t len = strnlen(user, sizeof session.user);
+    memcpy(session.user, user, len);
+    return ph_name_guard_begin_session(&session.guard, watch->admin->accounts, ph_bytes_of(session.user, len),
+                                       mark, NULL) == PH_OK;
 }
 
 static void end_turn(void *ctx)

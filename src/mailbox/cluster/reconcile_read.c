@@ -94,6 +94,7 @@ static int take_primary_row(size_t index, const struct ph_message_state *state, 
 static void add_row(struct ph_reconcile_round *round, const struct ph_uuid *id, uint64_t key)
 {
     if (find_row(round, id, key) == NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): an array with rows has items */
         ph_array_push(&round->rows, (struct ph_reconcile_row){*id, key});
     }
 }
