@@ -254,7 +254,12 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
 int ph_cassandra_has_settings(struct ph_cql_session *session, const char *keyspace, bool *out_has,
                               struct ph_error *err)
 {
-    return find_row(session, keyspace, "settings WHERE name = 'profile'", PH_CQL_LOCAL_QUORUM, out_has, err);
+    bool is_new = false;
+    PH_TRY(ph_cassandra_replication_find_new(session, keyspace, &is_new, err));
+    /* `schema upgrade` writes the profile again in every datacenter, but the identity only with the first record. */
+    const char *row =
+        is_new ? "settings WHERE name = '" PH_CASSANDRA_IDENTITY "'" : "settings WHERE name = 'profile'";
+    return find_row(session, keyspace, row, PH_CQL_LOCAL_QUORUM, out_has, err);
 }
 
 int ph_cassandra_setting_put(struct ph_cql_session *session, const char *keyspace, const char *name,

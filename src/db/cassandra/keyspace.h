@@ -127,7 +127,7 @@ struct ph_cassandra_remembered {
 int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *name,
                                  struct ph_cassandra_remembered *out_remembered,
                                  struct ph_error *err) PH_MUST_USE;
-/* Reads whether a quorum of the local datacenter has the keyspace's profile. */
+/* Reads whether a quorum of the local datacenter has the keyspace's settings. PH_EINVALID: the question is one for a new datacenter. */
 int ph_cassandra_has_settings(struct ph_cql_session *session, const char *keyspace, bool *out_has,
                               struct ph_error *err) PH_MUST_USE;
 int ph_cassandra_remembered_write(struct ph_cql_session *session,

@@ -67,13 +67,13 @@ static int take_factors(const struct ph_cql_session *session, const char *keyspa
     json_object_foreach(json_object_get(row, "replication"), key, value)
     {
         const long factor = json_is_string(value) ? strtol(json_string_value(value), NULL, 10) : 0;
-        if (strcmp(key, "replication_factor") == 0) {
+        const bool is_simple = strcmp(key, "replication_factor") == 0;
+        if (is_simple) {
             *out_is_simple = true;
             find_local_datacenter(session, local);
-            key = local;
         }
         if (factor > 0) {
-            json_object_set_new(*out_factors, key, json_integer(factor));
+            json_object_set_new(*out_factors, is_simple ? local : key, json_integer(factor));
         }
     }
     return PH_OK;
@@ -202,6 +202,31 @@ int ph_cassandra_replication_check(struct ph_cql_session *session, const char *k
     describe(complete, actual, out_report);
     if (out_report->state == PH_REPLICATION_UNSAFE) {
         ph_cql_read_all_replicas(session, true);
+    }
+    return PH_OK;
+}
+
+int ph_cassandra_replication_find_new(struct ph_cql_session *session, const char *keyspace,
+                                      bool *out_is_local, struct ph_error *err)
+{
+    json_auto_t *actual = NULL;
+    json_auto_t *record = NULL;
+    bool is_simple;
+    char local[NAME_BYTES];
+    PH_TRY(ph_cassandra_replication_get(session, keyspace, &actual, &is_simple, err));
+    PH_TRY(read_record(session, keyspace, &record, err));
+    json_t *complete = record != NULL ? factors_of(record) : actual;
+    find_local_datacenter(session, local);
+    *out_is_local = factor_in(complete, local) == 0 && factor_in(actual, local) > 0;
+    for (void *at = json_object_iter(actual); !*out_is_local && at != NULL;
+         at = json_object_iter_next(actual, at)) {
+        const char *name = json_object_iter_key(at);
+        if (factor_in(complete, name) == 0 && factor_in(actual, name) > 0) {
+            return ph_fail(
+                err, PH_EINVALID,
+                "datacenter %.64s is new: run `nodetool rebuild` on each of its nodes, and then this command there",
+                name);
+        }
     }
     return PH_OK;
 }

@@ -46,6 +46,9 @@ int ph_cassandra_replication_check(struct ph_cql_session *session, const char *k
                                    struct ph_error *err) PH_MUST_USE;
 /* Returns PH_EBUSY with that advice. Does not block. */
 int ph_cassandra_fail_without_data(struct ph_cql_session *session, struct ph_error *err);
+/* Finds whether the local datacenter is missing from the record. PH_EINVALID: only another one is, whose data cannot be seen from here. */
+int ph_cassandra_replication_find_new(struct ph_cql_session *session, const char *keyspace,
+                                      bool *out_is_local, struct ph_error *err) PH_MUST_USE;
 /* Records the actual replication as complete. *OUT_REPORT, which may be NULL, describes it. */
 int ph_cassandra_replication_record(struct ph_cql_session *session, const char *keyspace,
                                     struct ph_replication_report *out_report,

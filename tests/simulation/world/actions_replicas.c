@@ -64,7 +64,7 @@ static void confirm_replication(void)
     needs_confirming = false;
     for (bool is_done = !is_needed; !is_done; sim_sleep(is_done ? 0 : SIM_SECOND)) {
         sim_disturb(sim_now() + STEPS_END);
-        is_done = sim_server_schema(0, "confirm-replication");
+        is_done = sim_server_schema(1, "confirm-replication"); /* in the datacenter that may be new */
     }
 }
 
