@@ -107,16 +107,40 @@ static int refuse_users(const struct removal *r)
                    text_of(r, r->domain));
 }
 
+/* A user, an alias or a token that only another datacenter knows would pass to the domain's next owner. */
+static int learn_everywhere(const struct removal *r)
+{
+    struct ph_operation *op = r->op;
+    struct ph_error cause = {0};
+    if (!ph_db_may_lag(op->admin->db)) {
+        return ph_account_learn_changes(op->admin, op->err);
+    }
+    const int result = ph_account_states_confirm(ph_accounts_states(op->admin->accounts), &cause);
+    return result == PH_OK
+               ? PH_OK
+               : ph_fail(op->err, result,
+                         "cannot read the domain in every datacenter: try again when all respond (%.150s)",
+                         cause.text);
+}
+
+static int list_users(struct removal *r)
+{
+    const bool was_everywhere = ph_db_set_everywhere(!ph_op_flag(r->op, "dry-run"));
+    const int result = ph_user_list(r->op->admin->accounts, r->domain, add_user, r, r->op->err);
+    (void)ph_db_set_everywhere(was_everywhere);
+    return result;
+}
+
 static int check(struct removal *r)
 {
     struct ph_operation *op = r->op;
     struct ph_accounts *accounts = op->admin->accounts;
     PH_TRY(ph_op_text(op, "domain", &r->domain));
     PH_TRY(ph_domain_canonical(r->domain, &op->arena, &r->domain, op->err));
-    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_op_flag(op, "dry-run") ? ph_account_learn_changes(op->admin, op->err) : learn_everywhere(r));
     PH_TRY(ph_holds_check_free(accounts, r->domain, op->err));
     PH_TRY(ph_store_domain_check(op->admin->db, r->domain, op->err));
-    PH_TRY(ph_user_list(accounts, r->domain, add_user, r, op->err));
+    PH_TRY(list_users(r));
     if (ph_op_flag(op, "with-users")) {
         return check_users(r);
     }
@@ -210,7 +234,9 @@ static int remove_domain(struct removal *r)
     if (result == PH_OK && ph_customer_name(accounts, r->domain, &r->op->arena).len > 0) {
         result = ph_op_customer_leave(r->op, r->domain);
     }
+    const bool was_everywhere = ph_db_set_everywhere(true);
     result = result == PH_OK ? ph_domain_remove(accounts, r->domain, r->op->err) : result;
+    (void)ph_db_set_everywhere(was_everywhere);
     if (result != PH_OK) {
         return result == PH_EBUSY ? refuse_users(r) : result;
     }
