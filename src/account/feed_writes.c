@@ -39,6 +39,7 @@ static const struct write {
     {"-domain", PH_STMT_DOMAIN_DELETE_UNUSED, "1", "t", PH_STMT_ACCOUNT_REDO_DOMAIN},
     {"-acl", PH_STMT_ACL_DELETE, "12", "ut", PH_STMT_ACCOUNT_REDO_ACL},
     {"-rights", PH_STMT_ACL_PUT, "125", "utt", PH_STMT_ACCOUNT_REDO_RIGHTS},
+    {"+record", PH_STMT_ANNOTATION_PUT, "12", "ut", NONE},
     {"-record", PH_STMT_ANNOTATION_DELETE, "12", "ut", PH_STMT_ACCOUNT_REDO_RECORD},
     {"-records", PH_STMT_ANNOTATION_DELETE_ALL, "1", "u", PH_STMT_ACCOUNT_REDO_RECORDS},
 };
@@ -51,11 +52,12 @@ const char *ph_feed_write_describe(struct ph_db *db, const struct ph_plan_entry 
     while (write < writes + WRITE_COUNT && write->stmt != entry->stmt) {
         write++;
     }
-    const bool is_record =
+    const bool is_removal =
         entry->stmt == PH_STMT_ANNOTATION_DELETE || entry->stmt == PH_STMT_ANNOTATION_DELETE_ALL;
+    const bool is_other_record =
+        !entry->changes_access && (is_removal ? !is_announced : entry->stmt == PH_STMT_ANNOTATION_PUT);
     uint32_t datacenters[2];
-    if (write == writes + WRITE_COUNT || (is_record && !is_announced) ||
-        ph_db_datacenters(db, datacenters, 2) < 2) {
+    if (write == writes + WRITE_COUNT || is_other_record || ph_db_datacenters(db, datacenters, 2) < 2) {
         return NULL;
     }
     const char *text = ph_arena_printf(arena, "%s %llu", write->name,
@@ -132,7 +134,7 @@ static struct ph_db_read read_index(const char *kind, struct ph_bytes scope, str
                                ph_arena_copy(arena, params, sizeof params)};
 }
 
-/* The announcement of a user, a mapping or a record leads to its own row. */
+/* The announcement of a user or a mapping leads to its own row. */
 size_t ph_feed_write_reads(struct ph_feed_tables tables, struct ph_bytes description, struct ph_arena *arena,
                            struct ph_db_read out_reads[PH_FEED_WRITE_READS_MAX])
 {
@@ -167,6 +169,15 @@ size_t ph_feed_write_reads(struct ph_feed_tables tables, struct ph_bytes descrip
         out_reads[1] = read_index(PH_INDEX_TARGETS, ph_domain_of(target), target, arena);
         return tables.has_index ? 2 : 1;
     }
+    case PH_STMT_ACL_PUT: out_reads[0] = (struct ph_db_read){PH_STMT_ACL_MAILBOXES, 1, &params[1]}; return 1;
+    case PH_STMT_ANNOTATION_PUT:
+    case PH_STMT_ANNOTATION_DELETE:
+        out_reads[0] = (struct ph_db_read){PH_STMT_ANNOTATION_GET, 2, params};
+        return 1;
+    case PH_STMT_ANNOTATION_DELETE_ALL:
+        params[1] = ph_text(none);
+        out_reads[0] = (struct ph_db_read){PH_STMT_ANNOTATION_LIST, 2, params};
+        return 1;
     default: return 0;
     }
 }

@@ -11,8 +11,8 @@
 
 #include "db/db.h"
 
-/* Returns the description of ENTRY in ARENA, or NULL if the feed does not name it. The removal of a record counts only in a plan that
- * IS_ANNOUNCED. The description has DB's present time. */
+/* Returns the description of ENTRY in ARENA, or NULL if the feed does not name it. A record counts if it grants access, and its removal
+ * also in a plan that IS_ANNOUNCED. The description has DB's present time. */
 const char *ph_feed_write_describe(struct ph_db *db, const struct ph_plan_entry *entry, bool is_announced,
                                    struct ph_arena *arena);
 

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "account/records.h"
 #include "db/cluster.h"
 #include "db/statement_ids.h"
 #include "db/test_engine.h"
@@ -158,9 +159,30 @@ static void other_writes_have_no_description(void **state)
     const struct ph_value params[PARAMS_MAX] = {ph_uuid_value(&mailbox), ph_text_str("/key")};
     assert_null(describe(PH_STMT_POP3_METADATA_DELETE, params, true));
     assert_null(describe(PH_STMT_ANNOTATION_DELETE, params, false));
+    assert_null(describe(PH_STMT_ANNOTATION_PUT, params, true));
     assert_non_null(describe(PH_STMT_ACL_DELETE, params, false));
     ph_test_engine_change(store.db, (struct ph_test_engine_changes){.datacenters = 1});
     assert_null(describe(PH_STMT_ACL_DELETE, params, true));
+}
+
+static void records_that_grant_access_are_fetched(void **state)
+{
+    (void)state;
+    const struct ph_bytes ann = PH_BYTES("ann@example.org");
+    struct ph_plan plan;
+    ph_plan_init(&plan, &store.arena);
+    ph_records_remove(&plan, PH_RECORD_WEB_SESSIONS, ann);
+    ph_record_put(&plan, PH_RECORD_FACTOR_SECRETS, ann, PH_BYTES("secret"), PH_BYTES("1"));
+    ph_record_remove(&plan, PH_RECORD_FACTOR_SECRETS, ann, PH_BYTES("recovery/00"));
+    const unsigned named = plan.count;
+    ph_record_put(&plan, PH_RECORD_FACTOR_SECRETS, ann, PH_BYTES("use"), PH_BYTES("1"));
+    ph_record_put(&plan, PH_RECORD_PUSH, ann, PH_BYTES("#id"), PH_BYTES("state"));
+    ph_record_remove(&plan, PH_RECORD_DISPLAY_NAME, ann, PH_BYTES("/display-name"));
+    unsigned at = 0;
+    for (const struct ph_plan_entry *entry = plan.first; entry != NULL; entry = entry->next, at++) {
+        const char *description = ph_feed_write_describe(store.db, entry, false, &store.arena);
+        assert_int_equal(description == NULL ? 0 : count_reads(all_tables, description), at < named);
+    }
 }
 
 static void a_stored_description_keeps_its_meaning(void **state)
@@ -214,6 +236,7 @@ int main(void)
         TEST(a_removal_is_repeated_with_its_keys_and_an_earlier_time),
         TEST(a_new_row_is_fetched_and_never_written),
         TEST(other_writes_have_no_description),
+        TEST(records_that_grant_access_are_fetched),
         TEST(a_stored_description_keeps_its_meaning),
         TEST(a_malformed_description_is_ignored),
     };

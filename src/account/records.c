@@ -209,11 +209,22 @@ int ph_records_written(struct ph_db *db, enum ph_record_id kind, struct ph_bytes
 
 /* ---- Writing ---- */
 
+/* Lets the change feed name ENTRY if its record grants access. */
+static void note_access(struct ph_plan_entry *entry, enum ph_record_id kind, struct ph_bytes key)
+{
+    const struct ph_record_access *access = &ph_record_kind((int)kind)->access;
+    entry->changes_access =
+        (access->effect & PH_GRANTS) != 0 &&
+        (access->ignored_keys == NULL || !ph_bytes_starts(key, ph_bytes_str(access->ignored_keys)));
+}
+
 void ph_record_write(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record_id kind,
                      struct ph_bytes owner, struct ph_bytes key, const struct ph_bytes *value)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
+    struct ph_plan_entry **added = plan->last;
     ph_store_annotation_change(plan, stage, &id, stored_key(kind, key, plan->arena), value);
+    note_access(*added, kind, key);
 }
 
 void ph_record_put(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
@@ -249,7 +260,9 @@ void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_reco
 void ph_records_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
+    struct ph_plan_entry **added = plan->last;
     ph_store_annotation_remove_all(plan, &id);
+    note_access(*added, kind, PH_BYTES(""));
 }
 
 int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes user,

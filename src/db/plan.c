@@ -32,6 +32,7 @@ struct ph_plan_entry *ph_plan_add_values(struct ph_plan *plan, enum ph_plan_stag
     entry->required = required;
     entry->param_count = param_count;
     entry->goes_first = false;
+    entry->changes_access = false;
     entry->behind_us = 0;
     for (unsigned i = 0; i < param_count; i++) {
         entry->params[i] = copy_value(plan->arena, &params[i]);

@@ -48,6 +48,7 @@ struct ph_plan_entry {
     unsigned param_count;
     bool goes_first;     /* of TRUTH: no PROJECTION is sent before it is acknowledged */
     bool joins_previous; /* see ph_plan_keep_together */
+    bool changes_access; /* for the change feed (account/feed_writes.h) */
     uint64_t behind_us;  /* see ph_plan_date_behind */
     struct ph_value params[];
 };

@@ -20,7 +20,7 @@ from support.problems import problems
 from support.snapshot_manual import run_script
 
 DATACENTERS = {"paris": "dc1", "milan": "dc2"}
-IMAP_PORT = 143
+MORE_PORTS = {"imap": 143, "jmap": 443}
 CLIENT_PAUSE = 0.3  # seconds; a drill takes minutes, and Cassandra needs the processors
 WAIT_SECONDS = 420  # `lost-writes` takes up to four minutes
 
@@ -56,10 +56,12 @@ def programs(node=None, server=None):
 
 class ImapServer(ClusterServer):
     def standard_listeners(self):
-        return [*super().standard_listeners(), {"protocol": "imap", "address": f"{self.host}:{IMAP_PORT}", "tls": "none"}]
+        more = [{"protocol": name, "address": f"{self.host}:{port}", "tls": "implicit" if name == "jmap" else "none"}
+                for name, port in MORE_PORTS.items()]  # fmt: skip
+        return super().standard_listeners() + more
 
     def address(self, protocol, tls="starttls"):
-        return self.host, IMAP_PORT if protocol == "imap" else PORTS[protocol, tls]
+        return self.host, MORE_PORTS.get(protocol) or PORTS[protocol, tls]
 
     def uids(self, account):
         """Returns the UIDs of the INBOX."""

@@ -15,11 +15,13 @@ import mail_load
 import pytest
 from conftest import DELAY_MS, PATIENCE
 from procedure_drill import Drill, await_no_problem, await_problem, programs, wait
+from scenario import DOMAIN
 
-from support import s3
+from support import s3, sign_in
 from support.cluster import OBSERVER, Cluster
 from support.documents import section
 from support.posthouse import ROOT
+from support.self_service import PASSWORD, Page, invitation_of
 from support.smtp_sink import Sink
 from support.snapshot_manual import manual_scripts, run_script
 
@@ -27,6 +29,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 OF_CLUSTER = {"delay_ms": DELAY_MS, "has_nodetool": True, "patience": PATIENCE, "heap_mib": 640, "ring_delay_ms": 15000}
 NO_DATA = "datacenter dc2 has no data yet: run `nodetool rebuild`"
 GRACE_SECONDS = 10
+WEB = {"self_service": {"serve_page": True}}
 numbers = itertools.count(1)
 spare_addresses = itertools.count(4)
 
@@ -186,6 +189,8 @@ def add_datacenter(drill, site, old, new):
         for words in ["serve"], ["schema", "upgrade"], ["user", "list"], ["doctor"]:
             result = new.cli(*words, check=False, timeout=300)
             assert result.returncode != 0 and NO_DATA in (result.stdout + result.stderr).decode(), (words, result)
+        assert "dc2 is new: run `nodetool rebuild`" in old.cli("schema", "confirm-replication", check=False).stderr.decode()
+        old.cli("schema", "upgrade", timeout=300)
         if new.config["cassandra"]["profile"] != "lwt":  # where any read at QUORUM can copy the settings
             assert NO_DATA in new.cli("schema", "confirm-replication", check=False).stderr.decode()
         steps.run(4, node)
@@ -217,8 +222,8 @@ def lose_datacenter(drill, site, server):
 
 
 @contextlib.contextmanager
-def outage_without_hints(drill, site):
-    """Cuts the link, as after max_hint_window. Both sides take mail before the block ends."""
+def outage_without_hints(drill, site, has_clients=True):
+    """Cuts the link, as after max_hint_window. With clients, both sides take mail before the block ends."""
     site.converge()
     for node in drill.cluster.nodes:
         node.nodetool("disablehandoff")
@@ -227,7 +232,8 @@ def outage_without_hints(drill, site):
         for server in site.places:
             await_problem(server, "datacenter")
         yield
-        site.await_clients(*site.places)
+        if has_clients:
+            site.await_clients(*site.places)
     finally:
         drill.cluster.heal()
         drill.cluster.settle()
@@ -316,6 +322,52 @@ class TestDatacenters:
         assert all(name in changes for name in ("app-password revoke", "token revoke", "alias remove")), changes
         assert access(one) == access(two) == [False] * 3
         site.judge(tolerated=["back"])
+
+    def test_access_ends_without_a_repair(self, drill):
+        one, two = (drill.server(name, **WEB) for name in ("dc1", "dc2"))
+        site = drill.site("dc1=1,dc2=1", one, two)
+        ann, bob, cat, dan = users = [f"{name}@{DOMAIN}" for name in ("ann", "bob", "cat", "dan")]
+        for user in users:
+            one.user_add(user, PASSWORD)
+        one.domain_add("gone.example")
+
+        def page(server, token=None):
+            return Page(server, token, tls="implicit")
+
+        def signs_in(server, user, code):
+            return page(server).send("POST", "session", {"user": user, "password": PASSWORD, "code": code})[0] == 200
+
+        def enrol(server, user):
+            return sign_in.enrol(page(server).sign_in(user))[1]
+
+        link = invitation_of(one.cli("user", "invite", ann).stdout.decode())
+        token = page(one).sign_in(ann).token
+        old_codes = enrol(one, bob)
+        with outage_without_hints(drill, site, has_clients=False):
+            assert page(two).send("POST", "invitation", link)[0] == 200 and page(two, token).is_signed_in()
+            one.cli("user", "revoke-tokens", ann)
+            one.cli("second-factor", "reset", bob)
+            codes = enrol(one, bob)
+            assert signs_in(one, bob, codes[0])
+
+            enrol(one, cat)
+            one.cli("sieve", "put", dan, "away", "--activate", stdin=b"discard;")
+            one.cli("deputy", "add", dan, ann)
+            one.cli("alias", "add", "sales@gone.example", ann)
+            for words in ["second-factor", "reset", cat], ["sieve", "deactivate", dan]:
+                assert b"a datacenter was not reached" in two.cli(*words).stderr
+            assert b"a datacenter was not reached" in two.cli("deputy", "remove", dan, ann, check=False).stderr
+            assert b"try again when all respond" in two.cli("domain", "remove", "gone.example", check=False).stderr
+
+        wait(lambda: two.cli("domain", "remove", "gone.example", check=False).returncode == 0, "the domain is removed")
+        two.domain_add("gone.example")
+        assert page(two).send("POST", "invitation", link)[0] == 403 and not page(two, token).is_signed_in()
+        assert [signs_in(two, bob, code) for code in (old_codes[1], codes[0], codes[1])] == [False, False, True]
+        for server in one, two:
+            wait(lambda server=server: can_log_in(server, mail_load.Account(cat, PASSWORD)), "the password alone opens the account")
+            assert b"sales@gone.example" not in server.cli("alias", "list").stdout
+            deliver(server, dan, server.name)
+            assert server.name in tokens(server, mail_load.Account(dan, PASSWORD))
 
     def test_a_snapshot_is_restored_with_its_objects(self, drill, tmp_path):
         [node] = drill.cluster.nodes_of("dc1")

@@ -35,7 +35,7 @@ enum ph_op_flag {
     PH_OP_NOT_OWN = 1 << 16,    /* an administrator with a second factor cannot run it on their own account */
     PH_OP_EVERY_USER = 1 << 17, /* given a domain, it deletes mail of each user in it, now or later */
     PH_OP_REVOKES =
-        1 << 18, /* it ends credentials, so it first fetches those of every datacenter, or warns */
+        1 << 18, /* it ends access, so it first fetches what every datacenter has granted, or warns */
 };
 
 enum ph_op_type {

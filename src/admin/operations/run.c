@@ -74,7 +74,7 @@ static int run_function(const struct ph_op_declaration *declaration, struct ph_o
     if (lacks_datacenter && result == PH_OK) {
         ph_op_warn(op,
                    "a datacenter was not reached: the change applies there when it responds, and it may have "
-                   "other credentials");
+                   "other credentials or grants");
     }
     return lacks_datacenter && result == PH_ENOTFOUND && op->err != NULL
                ? ph_fail(op->err, PH_EUNAVAILABLE,

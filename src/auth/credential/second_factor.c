@@ -123,11 +123,12 @@ static int set_state(struct job *job, enum ph_second_factor factor)
                                 ph_bytes_str(factor == PH_SECOND_FACTOR_NONE ? "" : names[factor]), job->err);
 }
 
-static int replace(struct job *job, enum ph_second_factor factor)
+/* MAY_LAG: another datacenter may have a factor of which nothing has arrived. */
+static int replace(struct job *job, enum ph_second_factor factor, bool may_lag)
 {
     PH_TRY(list_notes(job, ""));
     /* The notes show a factor that this server has not heard of yet. */
-    if (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
+    if (may_lag || job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
         ph_account_state_get(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->key, NULL,
                              NULL)) {
         PH_TRY(set_state(job, factor));
@@ -140,7 +141,7 @@ int ph_second_factor_set(struct ph_accounts *accounts, struct ph_bytes user, enu
 {
     struct job job;
     begin(&job, accounts, user, err);
-    return end(&job, replace(&job, factor));
+    return end(&job, replace(&job, factor, ph_db_may_lag(ph_accounts_db(accounts))));
 }
 
 int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
@@ -149,7 +150,7 @@ int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_bytes name, s
     begin(&job, accounts, name, err);
     job.key = ph_identity_latest(ph_accounts_states(accounts), name, &job.arena);
     return end(&job, ph_identity_was_removed(ph_accounts_states(accounts), job.key, &job.arena)
-                         ? replace(&job, PH_SECOND_FACTOR_NONE)
+                         ? replace(&job, PH_SECOND_FACTOR_NONE, false)
                          : PH_OK);
 }
 

@@ -330,7 +330,8 @@ int ph_scripts_activate(struct ph_mailboxes *mailboxes, const struct ph_access *
     if (result == PH_OK && name.len > 0 && script == NULL) {
         result = fail_not_found(name, err);
     }
-    if (result == PH_OK && change.list.count > 0) {
+    /* Another datacenter may have activated a script that has not arrived. */
+    if (result == PH_OK && (change.list.count > 0 || ph_db_may_lag(mailboxes->db))) {
         change.layout->activate(&change.catalog, ph_script_list_active(&change.list), script);
     }
     return end_change(&change, result, err);
