@@ -108,7 +108,7 @@ static int move_last(struct renaming *r)
 /* Mail that has not replicated yet is announced only under the old name. Counting it in every datacenter also copies its rows. */
 static int count_mail(struct renaming *r)
 {
-    if (!ph_mailboxes_caps(r->admin->mailboxes)->writes_arrive_late) {
+    if (!ph_db_may_lag(r->admin->db)) {
         return PH_OK;
     }
     const bool was_everywhere = ph_db_set_everywhere(true);
