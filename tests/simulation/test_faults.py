@@ -55,6 +55,9 @@ def test_an_injected_bug_is_found(simulator, bug):
 
 def test_problems_are_mailed_to_an_outside_address(simulator):
     """Each side of a broken link reports it. One server reports its end."""
-    run = simulator.run(Plan.parse("site digests=1\n+1 a cut 200\n+300 a wait 1\n"), "steps")
-    assert sum("for <watch@example.net>" in line for line in run.trace) == 3
+    run = simulator.run(Plan.parse("site digests=1\n+1 a cut 200\n+300 a wait 1\n"), "steps,log")
+    digests = [line.split() for line in run.trace if "event=problems-mailed to=watch@example.net" in line]
+    assert sorted(words[1] for words in digests if float(words[0]) < 200) == ["a", "b"]
+    assert sum("resolved" in words[-1] for words in digests) == 1
+    assert sum("for <watch@example.net>" in line and "the relay gets" in line for line in run.trace) == len(digests)
     assert run.violations == []

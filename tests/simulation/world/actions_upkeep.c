@@ -115,6 +115,8 @@ void sim_lose_row_and_repair(void)
         return;
     }
     sim_reach("row-lost");
+    (void)sim_admin(0, "solve-mailbox-inconsistencies",
+                    NULL); /* the other repairs skip a mailbox whose creation was interrupted */
     struct sim_event *event = sim_begin((struct sim_event){SIM_COMMAND, losses[lost_table % 2].repair});
     event->action = "lose-row";
     if (sim_admin_event(event, NULL).outcome != SIM_DONE) {

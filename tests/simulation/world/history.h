@@ -14,6 +14,7 @@
 #include "simulation/world/world.h"
 
 #define SIM_GRACE (5 * SIM_SECOND)
+#define SIM_HOLD_BACK (35 * SIM_SECOND) /* in profile lwt, of a message after a UID that is not used yet */
 
 /* A set of people, or of the values of a variable. */
 typedef uint64_t sim_set;

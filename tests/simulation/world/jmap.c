@@ -217,7 +217,8 @@ static json_t *fetch_into(struct sim_client *client, struct sim_cache *cache, co
     return response;
 }
 
-static enum sim_outcome synchronize(struct sim_client *client, struct sim_cache *cache)
+/* Returns SIM_REFUSED if the cache must be filled anew. */
+static enum sim_outcome follow_changes(struct sim_client *client, struct sim_cache *cache)
 {
     while (cache->state != NULL) {
         json_t *changes =
@@ -241,12 +242,25 @@ static enum sim_outcome synchronize(struct sim_client *client, struct sim_cache 
             return SIM_DONE;
         }
     }
+    return SIM_REFUSED;
+}
+
+static enum sim_outcome synchronize(struct sim_client *client, struct sim_cache *cache)
+{
+    const enum sim_outcome outcome = follow_changes(client, cache);
+    if (outcome != SIM_REFUSED) {
+        return outcome;
+    }
     json_object_clear(cache->messages);
     cache->state = ph_json_text(fetch_into(client, cache, "[]"), "state");
     const json_t *ids = cache->state != NULL
                             ? json_object_get(sim_jmap_call(client, "Email/query", "'filter':null"), "ids")
                             : NULL;
-    return ids != NULL && fetch_into(client, cache, text_of(ids)) != NULL ? SIM_DONE : SIM_UNKNOWN;
+    const char *state = ids != NULL ? ph_json_text(fetch_into(client, cache, text_of(ids)), "state") : NULL;
+    /* Email/changes omits a message that came and went (RFC 8620, 5.2), so the cache must not stay ahead of its state. */
+    return state != NULL && (strcmp(state, cache->state) == 0 || follow_changes(client, cache) != SIM_UNKNOWN)
+               ? SIM_DONE
+               : SIM_UNKNOWN;
 }
 
 static void forget(struct sim_client *client)

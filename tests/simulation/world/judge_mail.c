@@ -119,14 +119,16 @@ static bool was_copied(const struct sim_event *origin, sim_set people, const str
 }
 
 /* DELETION has the items that its client saw in the folder just before. It also takes whatever was on its way there.
- * During a fault, IMAP shows no mail that still lacks its UID. */
+ * During a fault, IMAP shows no mail that still lacks its UID. In profile lwt, it also holds some back after a fault. */
 static bool may_take(const struct sim_event *deletion, const struct sim_event *origin, sim_set people)
 {
     const int64_t until = deletion->outcome == SIM_DONE ? deletion->end : deletion->in_force;
     bool takes = has_item(deletion, origin->message, false) || has_item(deletion, origin->message, true);
+    const bool may_hide = !deletion->is_calm ||
+                          (sim_has_profile("lwt") && deletion->calm_since > deletion->start - SIM_HOLD_BACK);
     const struct sim_event *event;
     for (size_t i = 0; !takes && (event = sim_event_at(i)) != NULL && event->start <= until; i++) {
-        takes = (event->in_force > deletion->start || !deletion->is_calm) &&
+        takes = (event->in_force > deletion->start || may_hide) &&
                 (event == origin || is_copy_of(event, origin, people) ||
                  may_have_happened(event, SIM_FOLDER_RENAME, people));
     }

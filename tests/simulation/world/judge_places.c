@@ -6,8 +6,6 @@
  */
 #include "simulation/world/history.h"
 
-#define HOLD_BACK (35 * SIM_SECOND) /* in profile lwt, of a message after a UID that is not used yet */
-
 struct life {
     const struct sim_event *origin;
     sim_set person;
@@ -145,7 +143,7 @@ bool sim_may_hold_back(const struct sim_event *placing, const struct sim_event *
     if (!sim_uses(listing, "imap") || !sim_has_profile("lwt")) {
         return false;
     }
-    bool is_held_back = listing->calm_since > listing->start - HOLD_BACK;
+    bool is_held_back = listing->calm_since > listing->start - SIM_HOLD_BACK;
     const struct sim_event *event;
     for (size_t i = 0; !is_held_back && (event = sim_event_at(i)) != NULL; i++) {
         const bool takes_uid = event->kind == SIM_DELIVERY || event->kind == SIM_APPEND ||
@@ -154,7 +152,7 @@ bool sim_may_hold_back(const struct sim_event *placing, const struct sim_event *
         const bool may_leave_gap = event->outcome != SIM_DONE || event->may_do_nothing;
         const int64_t gap_seen = placing != NULL && placing->end > event->end ? placing->end : event->end;
         is_held_back = takes_uid && event != placing && event->start <= held->end &&
-                       (may_leave_gap ? gap_seen + HOLD_BACK : event->end) >= listing->start;
+                       (may_leave_gap ? gap_seen + SIM_HOLD_BACK : event->end) >= listing->start;
     }
     return is_held_back;
 }
