@@ -84,7 +84,7 @@ int ph_name_guard_begin_session(struct ph_name_guard *guard, struct ph_accounts 
                                 struct ph_bytes user, uint64_t mark, struct ph_error *err)
 {
     ph_name_guard_begin(guard, accounts, NULL);
-    if (ph_db_traits(accounts->db)->is_local) {
+    if (user.len == 0 || ph_db_traits(accounts->db)->is_local) {
         return PH_OK;
     }
     guard->user = (struct ph_guarded_name){user, mark};

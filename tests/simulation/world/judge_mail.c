@@ -246,6 +246,7 @@ static void judge_delivery(const struct sim_event *origin, struct sim_recipients
 /* ---- What the audit found ---- */
 
 struct sighting {
+    bool is_unsure;                /* one of the accounts may be another person's */
     const struct sim_event *audit; /* any of its listings; NULL: the person has none */
     unsigned copies;
     bool is_in_inbox;
@@ -263,6 +264,7 @@ static struct sighting look_for(unsigned message, sim_set person, int64_t audit_
             continue;
         }
         found.audit = listing;
+        found.is_unsure |= listing->people != person;
         found.has_notice |= has_item(listing, message, true);
         for (size_t k = 0; k < listing->items.count; k++) {
             if (listing->items.items[k].message == message && !listing->items.items[k].is_notice) {
@@ -375,7 +377,7 @@ static void judge_fate(const struct sim_event *origin, struct sim_recipients to,
         }
         missing |=
             found.audit != NULL && found.copies == 0 && !may_be_deleted(origin, person, &now) ? person : 0;
-        if (found.copies > 0 && to.is_certain && found.audit->people == person &&
+        if (found.copies > 0 && to.is_certain && !found.is_unsure &&
             !was_copied(origin, person, found.audit)) {
             judge_only_copy(origin, person, found);
         }

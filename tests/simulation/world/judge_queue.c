@@ -128,11 +128,15 @@ static void judge_stop(const struct sim_event *arrival, const struct sim_event *
     }
 }
 
-/* A message that is sent later was in the queue. */
+/* A message that is sent later was in the queue. Another check decides whether it may be sent twice. */
 static void judge_listed(const struct sim_event *arrival, const struct sim_event *origin)
 {
     const struct sim_event *event;
     for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if (event->start < arrival->start && event->message == arrival->message &&
+            strcmp(event->text, arrival->text) == 0) {
+            return;
+        }
         if ((event->kind == SIM_QUEUE_LISTING || event->kind == SIM_QUEUE_DELETION) && event->is_complete &&
             event->end < arrival->start && !may_list(event, origin)) {
             sim_violation("queue-wrong", origin->people, "%s, but the queue on %c lacked it before",
