@@ -90,6 +90,8 @@ struct ph_bytes ph_login_challenge(const struct ph_login *login);
 struct ph_bytes ph_login_user(const struct ph_login *login);
 /* After a success: what the user logged in with (auth/access.h); the login's memory. */
 const char *ph_login_credential(const struct ph_login *login);
+/* Reports whether the login itself may have given the user's name to the account of a directory entry. */
+bool ph_login_may_have_renamed(const struct ph_login *login);
 const struct ph_error *ph_login_error(const struct ph_login *login);
 /* What of enum ph_count (base/metric_ids.h) counts a login that ended so: PH_OK, or an error class. */
 unsigned ph_login_count(int result);

@@ -85,6 +85,9 @@ enum ph_login_answer ph_conn_login_answer(struct ph_conn *conn, struct ph_login 
 const struct ph_error *ph_conn_login_admit(struct ph_conn *conn, const struct ph_login *login)
 {
     static const struct ph_error too_many = {.code = PH_ELIMIT, .text = "too many connections of this user"};
+    if (ph_login_may_have_renamed(login)) {
+        ph_conn_set_user(conn, NULL); /* only a later change of the name ends the session */
+    }
     ph_conn_set_credential(conn, ph_login_credential(login));
     return ph_conn_admit_user(conn, ph_login_user(login)) ? NULL : &too_many;
 }

@@ -21,6 +21,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "account/account_state.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
 #include "account/last_login.h"
@@ -48,6 +49,7 @@ enum outcome { OK, DENIED, LIMITED, MALFORMED, BUSY, UNAVAILABLE };
 struct ph_login {
     struct ph_job job;
     uint64_t submitted_us; /* monotonic */
+    bool may_have_renamed;
     struct ph_delayed delayed;
     struct ph_auth *auth;
     struct ph_address peer;
@@ -142,6 +144,11 @@ struct ph_bytes ph_login_challenge(const struct ph_login *login)
 struct ph_bytes ph_login_user(const struct ph_login *login)
 {
     return login->user;
+}
+
+bool ph_login_may_have_renamed(const struct ph_login *login)
+{
+    return login->may_have_renamed;
 }
 
 const char *ph_login_credential(const struct ph_login *login)
@@ -333,8 +340,13 @@ static int find_in_directory(struct ph_login *login)
     struct ph_error err = {0};
     const struct ph_directory_lookup lookup = {ph_accounts_directory(login->auth->options.accounts),
                                                &login->arena, &err};
-    const int result =
-        lookup.directory == NULL ? PH_OK : ph_directory_login(&lookup, login->user, &login->entry);
+    if (lookup.directory == NULL) {
+        return PH_OK;
+    }
+    struct ph_account_states *states = ph_accounts_states(login->auth->options.accounts);
+    const uint64_t mark = ph_account_states_mark(states);
+    const int result = ph_directory_login(&lookup, login->user, &login->entry);
+    login->may_have_renamed = login->entry.id.len > 0 && ph_account_states_mark(states) != mark;
     if (result == PH_ENOTFOUND) {
         login->is_name = false;
         login->refusal = ph_arena_strdup(&login->arena, ph_bytes_str(err.text));
