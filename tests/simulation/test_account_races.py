@@ -62,7 +62,7 @@ def test_common_writes_stay_with_their_account(simulator, ending):
 @pytest.mark.extended
 def test_a_frozen_command_does_not_change_the_next_holder(simulator):
     """The model would accept that, because the command overlaps the addition."""
-    plan = Plan.parse("site profile=deferred servers=2 nodes=1 delay_ms=1 schedule=2\n+6 b forward ann\n+0.002 b pause 20\n"
+    plan = Plan.parse("site profile=deferred servers=2 nodes=1 delay_ms=1 schedule=2\n+6 b forward ann\n+0.003 b pause 20\n"
                       "+0 a remove-user ann\n+3 a add-user ann\n+30 b deliver ann\n")
     run = simulator.run(plan, "steps")
     assert any("removed during the command" in line for line in run.trace)

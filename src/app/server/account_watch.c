@@ -276,7 +276,7 @@ static int tick(void *ctx, struct ph_error *err)
 
 /* ---- Sessions ---- */
 
-/* Of the calling worker's turn. The name is a copy, because the turn may end the login. */
+/* The guard of the calling worker's turn. The name is a copy, because the turn may end the login. */
 static _Thread_local struct {
     struct ph_name_guard guard;
     char user[PH_ADDRESS_MAX + 1];

@@ -75,7 +75,7 @@ static void read_versions(struct ph_cql_session *session, const char *text, stru
     ph_cql_result_free(found);
 }
 
-/* A remote datacenter can be dozens of schema changes late, so the wait goes on while versions change. A node that is down never agrees. */
+/* A remote datacenter can be dozens of schema changes late, so the wait continues while versions change. A node that is down never agrees. */
 static struct versions await_versions(struct ph_cql_session *session, unsigned patience)
 {
     struct versions versions = {0};

@@ -183,18 +183,34 @@ int ph_cassandra_fail_without_data(struct ph_cql_session *session, struct ph_err
                    local);
 }
 
+static int read_both(struct ph_cql_session *session, const char *keyspace, json_t **out_actual,
+                     json_t **out_record, struct ph_error *err)
+{
+    bool is_simple;
+    PH_TRY(ph_cassandra_replication_get(session, keyspace, out_actual, &is_simple, err));
+    return read_record(session, keyspace, out_record, err);
+}
+
+static bool is_new(const char *datacenter, const json_t *complete, const json_t *actual)
+{
+    return factor_in(complete, datacenter) == 0 && factor_in(actual, datacenter) > 0;
+}
+
+static bool is_local_new(const struct ph_cql_session *session, const json_t *complete, const json_t *actual)
+{
+    char local[NAME_BYTES];
+    find_local_datacenter(session, local);
+    return is_new(local, complete, actual);
+}
+
 int ph_cassandra_replication_check(struct ph_cql_session *session, const char *keyspace,
                                    struct ph_replication_report *out_report, struct ph_error *err)
 {
     json_auto_t *actual = NULL;
     json_auto_t *record = NULL;
-    bool is_simple;
-    char local[NAME_BYTES];
-    PH_TRY(ph_cassandra_replication_get(session, keyspace, &actual, &is_simple, err));
-    PH_TRY(read_record(session, keyspace, &record, err));
+    PH_TRY(read_both(session, keyspace, &actual, &record, err));
     json_t *complete = record != NULL ? factors_of(record) : actual;
-    find_local_datacenter(session, local);
-    if (factor_in(complete, local) == 0 && factor_in(actual, local) > 0) {
+    if (is_local_new(session, complete, actual)) {
         return ph_cassandra_fail_without_data(session, err);
     }
     *out_report =
@@ -211,17 +227,13 @@ int ph_cassandra_replication_find_new(struct ph_cql_session *session, const char
 {
     json_auto_t *actual = NULL;
     json_auto_t *record = NULL;
-    bool is_simple;
-    char local[NAME_BYTES];
-    PH_TRY(ph_cassandra_replication_get(session, keyspace, &actual, &is_simple, err));
-    PH_TRY(read_record(session, keyspace, &record, err));
+    PH_TRY(read_both(session, keyspace, &actual, &record, err));
     json_t *complete = record != NULL ? factors_of(record) : actual;
-    find_local_datacenter(session, local);
-    *out_is_local = factor_in(complete, local) == 0 && factor_in(actual, local) > 0;
+    *out_is_local = is_local_new(session, complete, actual);
     for (void *at = json_object_iter(actual); !*out_is_local && at != NULL;
          at = json_object_iter_next(actual, at)) {
         const char *name = json_object_iter_key(at);
-        if (factor_in(complete, name) == 0 && factor_in(actual, name) > 0) {
+        if (is_new(name, complete, actual)) {
             return ph_fail(
                 err, PH_EINVALID,
                 "datacenter %.64s is new: run `nodetool rebuild` on each of its nodes, and then this command there",

@@ -248,7 +248,7 @@ static int has_mailbox(struct fix *fix, const struct ph_uuid *id, struct ph_aren
     return result == PH_ENOTFOUND ? PH_OK : result == PH_OK ? PH_OK : ph_fail(err, result, "%s", absent.text);
 }
 
-/* ---- The second look ---- */
+/* ---- Verifying the suspects ---- */
 
 /* Returns the first of the pass's findings among FAULTS. */
 static enum ph_fix_listings_kind kind_of(const struct fix *fix, unsigned faults)
