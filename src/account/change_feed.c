@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "db/cluster.h"
 #include "db/optional.h"
+#include "db/plan_notes.h"
 #include "db/plan_observer.h"
 #include "db/statement_ids.h"
 #include "store/cluster/change_log.h"
@@ -35,7 +36,8 @@ enum {
     OLD_FEED_KEPT_SECONDS = 600,
     WRITE_SECONDS = 30,    /* a writer sends nothing later than this after it took the time */
     LATE_SECONDS = 60,     /* by then, a write has been applied or dropped */
-    IN_FLIGHT_SECONDS = 5, /* a slower write is found by the next confirmation, not by a poll */
+    IN_FLIGHT_SECONDS = 5, /* a slower write is found by a confirmation, not by a poll */
+    SLOW_SECONDS = 3,      /* so a writer that took this long asks for one */
     CONFIRM_SECONDS = 10,
     STORE_SECONDS = 120,  /* between writes of the datacenter's position */
     OUTAGE_SECONDS = 120, /* polls from an older position are paced */
@@ -46,6 +48,7 @@ enum {
     TIME_DIGITS = 17,
     TEXT_AT = TIME_DIGITS + 3,
 };
+#define SLOW_WRITE "slow"
 enum { SEEN_KEYS, NEWEST_BY_TEXT }; /* the kinds of items in `seen`; the mark of each is a time */
 
 struct pending {
@@ -188,10 +191,9 @@ static void put(struct ph_plan *plan, enum ph_plan_stage stage, struct ph_uuid i
                 ph_text(row.value), ph_i64(seconds));
 }
 
-struct ph_bytes ph_change_feed_add(struct ph_change_feed *feed, const struct ph_account_change *change,
-                                   struct ph_plan *plan)
+static struct ph_bytes put_change(struct ph_change_feed *feed, const struct ph_account_change *change,
+                                  struct ph_plan *plan)
 {
-    (void)measure(feed, &(struct ph_error){0}); /* the last measurement will do */
     uint64_t time_us = now_us(feed);
     pthread_mutex_lock(&feed->lock);
     const bool is_repeat = time_us <= feed->last_key_us && feed->last_key_us - time_us < SECONDS(1);
@@ -208,8 +210,52 @@ struct ph_bytes ph_change_feed_add(struct ph_change_feed *feed, const struct ph_
         put(plan, PH_STAGE_END, ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES("")), row,
             OLD_FEED_KEPT_SECONDS);
     }
-    ph_plan_expire(plan, ph_real_us(feed->clock) + SECONDS(WRITE_SECONDS));
     return row.key;
+}
+
+struct stopwatch {
+    struct ph_plan_hook hook;
+    struct ph_change_feed *feed;
+    uint64_t begun_us; /* monotonic */
+};
+
+static void free_plan(struct ph_plan *plan, int result, void *ctx)
+{
+    (void)plan;
+    (void)result; /* the regular confirmation finds the change too */
+    ph_arena_fini(ctx);
+    free(ctx);
+}
+
+static void report_if_slow(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
+{
+    const struct stopwatch *watch = (const struct stopwatch *)hook;
+    if (result != PH_OK || ph_mono_us(watch->feed->clock) - watch->begun_us < SECONDS(SLOW_SECONDS)) {
+        return;
+    }
+    struct ph_arena *arena = ph_alloc(sizeof *arena);
+    ph_arena_init(arena, 0);
+    plan = ph_arena_alloc(arena, sizeof *plan);
+    ph_plan_init(plan, arena);
+    const char *text = ph_arena_printf(arena, "%c/" SLOW_WRITE, (char)PH_ACCOUNT_WRITE);
+    const struct ph_account_change change = {PH_ACCOUNT_WRITE, PH_BYTES(SLOW_WRITE), ph_bytes_str(text),
+                                             true};
+    (void)put_change(watch->feed, &change, plan);
+    ph_db_submit(watch->feed->db, plan, free_plan, arena);
+}
+
+struct ph_bytes ph_change_feed_add(struct ph_change_feed *feed, const struct ph_account_change *change,
+                                   struct ph_plan *plan)
+{
+    (void)measure(feed, &(struct ph_error){0}); /* the last measurement will do */
+    if (ph_plan_note_get(plan, feed, PH_BYTES("")) == NULL) {
+        struct stopwatch *watch = ph_arena_alloc(plan->arena, sizeof *watch);
+        *watch = (struct stopwatch){{.done = report_if_slow}, feed, ph_mono_us(feed->clock)};
+        ph_plan_hook_add(plan, &watch->hook);
+        ph_plan_note_set(plan, feed, PH_BYTES(""), watch);
+    }
+    ph_plan_expire(plan, ph_real_us(feed->clock) + SECONDS(WRITE_SECONDS));
+    return put_change(feed, change, plan);
 }
 
 /* ---- What has been seen ---- */
@@ -351,7 +397,8 @@ static void take(struct ph_change_feed *feed, const struct ph_annotation *row)
     change->name = ph_bytes_from(change->text, 2);
     change->is_set = pending.key[TEXT_AT - 1] == '+';
     ph_array_push(&feed->pending, pending);
-    if (pending.is_remote) {
+    if (pending.is_remote ||
+        (change->state == PH_ACCOUNT_WRITE && ph_bytes_eq(change->name, PH_BYTES(SLOW_WRITE)))) {
         atomic_store(&feed->confirm_at_us, 0);
     }
 }

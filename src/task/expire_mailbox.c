@@ -9,6 +9,7 @@
 #include "base/local.h"
 #include "db/trusted_date.h"
 #include "mailbox/message/expunge.h"
+#include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mime/header.h"
 #include "mime/mail_date.h"
@@ -312,6 +313,9 @@ static int check_name(const struct visit *v)
 {
     const struct ph_mailbox *mailbox = &v->folder->mailbox;
     struct ph_mailbox_row row = {.user = mailbox->user, .name = mailbox->name};
+    if (!v->e->options->follows_rules && ph_mailbox_name_is_inbox(mailbox->name)) {
+        return PH_OK; /* it keeps its name, whose row may not have replicated yet */
+    }
     PH_TRY(ph_store_mailbox_get(v->e->walk.db, &row, v->e->err));
     return !ph_uuid_eq(&row.id, &mailbox->id) ? PH_ENOTFOUND : PH_OK;
 }
@@ -325,6 +329,9 @@ static int expire_messages(struct visit *v)
         const size_t count = v->old.count - at < BATCH ? v->old.count - at : BATCH;
         ph_arena_reset(&v->arena);
         result = options->is_dry_run ? PH_OK : check_name(v);
+        if (result == PH_ENOTFOUND && options->user.len > 0 && options->mailbox.len > 0) {
+            return ph_fail(v->e->err, PH_ECONFLICT, "the mailbox was renamed or deleted during the command");
+        }
         if (result == PH_ENOTFOUND) {
             *v->e->err = (struct ph_error){0};
             return PH_OK;

@@ -211,7 +211,7 @@ def test_what_has_not_come_as_a_whole_is_not_gone(server, session):
         client.command(b"STORE 1 +FLAGS (\\Deleted)")
         where = "WHERE mailboxId = %s AND uid = %s"
         session.execute(f"DELETE headerContent, bodyContent, envelope FROM {keyspace}.messageIdTable {where}", [mailbox, row.uid])
-        session.execute(f"DELETE flagDraft FROM {keyspace}.imapUidTable {where} AND messageId = %s", [mailbox, *row])
+        session.execute(f"DELETE flagRecent FROM {keyspace}.imapUidTable {where} AND messageId = %s", [mailbox, *row])
         for command in (b"FETCH 1 ENVELOPE", b"FETCH 1 BODY.PEEK[]", b"STORE 1 +FLAGS (tea)", b"COPY 1 folder", b"MOVE 1 folder", b"EXPUNGE"):
             with pytest.raises(Refused, match="UNAVAILABLE"):
                 client.command(command)

@@ -261,7 +261,7 @@ def test_what_a_method_costs(make_keyspace, profile):
 
 @pytest.mark.parametrize("lacks", ["nothing else", "columns", "content"])
 def test_what_is_listed_before_its_truth_has_come_is_not_gone(make_keyspace, session, lacks):
-    """As in another datacenter. A truth without flagDraft is no message here, and is found by who asks everywhere."""
+    """As in another datacenter. A truth without flagRecent is no message here, and is found by who asks everywhere."""
     with Server(make_keyspace(profile="deferred"), listeners=LISTENERS) as server:
         server.domain_add(DOMAIN)
         account = Account(server, f"half@{DOMAIN}", PASSWORD)
@@ -270,7 +270,7 @@ def test_what_is_listed_before_its_truth_has_come_is_not_gone(make_keyspace, ses
         keyspace = server.config["cassandra"]["keyspace"]
         row = session.execute(f"SELECT mailboxId, uid, messageId FROM {keyspace}.imapUidTable").one()
         half, where = str(row.messageid), f"WHERE mailboxId = {row.mailboxid} AND uid = {row.uid}"
-        session.execute(f"DELETE flagDraft FROM {keyspace}.imapUidTable {where} AND messageId = {half}")
+        session.execute(f"DELETE flagRecent FROM {keyspace}.imapUidTable {where} AND messageId = {half}")
         if lacks == "columns":
             session.execute(f"DELETE headerContent, bodyContent, envelope FROM {keyspace}.messageIdTable {where}")
         elif lacks == "content":

@@ -6,6 +6,7 @@
 #include "delivery/filing/filing.h"
 
 #include "account/address.h"
+#include "account/name_guard.h"
 #include "auth/access.h"
 #include "base/local.h"
 #include "base/text/spelling.h"
@@ -387,6 +388,24 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
     return result;
 }
 
+/* A decision can create mailboxes, which must not reach the name's next holder. ACTIVE is NULL without scripts. */
+static int decide_guarded(struct decision *d, const struct ph_active_script *active)
+{
+    struct ph_accounts *accounts = d->delivery->shared->options.accounts;
+    const uint64_t resolved_at = d->delivery->targets.list[d->index].resolved_at;
+    const uint64_t mark =
+        resolved_at != 0 ? resolved_at - 1 : ph_account_states_mark(ph_accounts_states(accounts));
+    struct ph_name_guard guard;
+    const int result =
+        ph_name_guard_begin_session(&guard, accounts, d->user, mark, &(struct ph_error){0}) != PH_OK
+            ? ph_fail(&d->delivery->error, PH_EUNAVAILABLE,
+                      "a recipient has just been removed or renamed: try again")
+        : active != NULL ? run_scripts(d, active)
+                         : keep(d);
+    ph_name_guard_drop(&guard);
+    return result;
+}
+
 static int decide_target(struct ph_delivery *delivery, unsigned index, const struct ph_filing_input *input)
 {
     const struct ph_compiled_scripts *scripts = delivery->shared->scripts;
@@ -414,8 +433,7 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
     target->state = PH_TARGET_DECIDING;
     const int result = header.has_overflowed
                            ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
-                       : has_scripts ? run_scripts(&d, &active)
-                                     : keep(&d);
+                           : decide_guarded(&d, has_scripts ? &active : NULL);
     target = &delivery->targets.list[index];
     target->state = PH_TARGET_DECIDED;
     if (delivery->awaits_script_thread) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "account/account_state.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "db/cluster.h"
@@ -72,8 +73,19 @@ void ph_change_log_forget_owners(struct ph_mailboxes *mailboxes)
     if (log != NULL) {
         pthread_mutex_lock(&log->lock);
         log->owners_generation++;
+        log->owners_unsure_until_us = ph_mono_us(mailboxes->clock) + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000));
         pthread_mutex_unlock(&log->lock);
     }
+}
+
+bool ph_change_log_may_have_old_owner(struct ph_change_log *log)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(log->mailboxes);
+    const bool is_stale = states != NULL && !ph_account_states_are_fresh(states);
+    pthread_mutex_lock(&log->lock);
+    const bool is_unsure = ph_mono_us(log->mailboxes->clock) < log->owners_unsure_until_us;
+    pthread_mutex_unlock(&log->lock);
+    return is_stale || is_unsure;
 }
 
 /* Leaves *OWNER unchanged if MAILBOX has no row, as when the caller's plan is about to create it. */
@@ -86,6 +98,16 @@ static int read_owner(struct ph_change_log *log, const struct ph_uuid *mailbox, 
         *owner = cache_owner(log, mailbox, row.user);
     }
     return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+int ph_change_log_read_account(struct ph_change_log *log, const struct ph_uuid *mailbox,
+                               struct ph_uuid *account, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct owner owner = {.account = *account};
+    PH_TRY(read_owner(log, mailbox, &arena, &owner, err));
+    *account = owner.is_hidden ? *account : owner.account;
+    return PH_OK;
 }
 
 int ph_change_log_find_account(struct ph_change_log *log, const struct ph_uuid *mailbox,

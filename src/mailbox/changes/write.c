@@ -90,6 +90,9 @@ static void finish(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     if (is_slow || (result == PH_EUNKNOWN_OUTCOME && !entry->is_alone)) {
         ph_change_followup_add(log, is_slow ? PH_FOLLOWUP_SLOW : PH_FOLLOWUP_UNKNOWN, &entry->account,
                                entry->time_us, entry->changes, entry->count);
+    } else if (result == PH_OK && !entry->is_alone && ph_change_log_may_have_old_owner(log)) {
+        ph_change_followup_add(log, PH_FOLLOWUP_OWNER, &entry->account, entry->time_us, entry->changes,
+                               entry->count);
     }
 }
 

@@ -66,6 +66,9 @@ int ph_cluster_init(struct ph_mailboxes *mailboxes, const struct ph_mailboxes_op
  * OUT_READ's list. Blocking. */
 int ph_cluster_view_read(struct ph_mailboxes *mailboxes, struct ph_view *view, uint32_t known_uid,
                          struct ph_view_read *out_read, struct ph_error *err) PH_MUST_USE;
+/* Raises the last UID of READ over the messages that were added and expunged since the view was last read, so that UIDNEXT counts them. */
+int ph_cluster_view_pass_expunged(struct ph_mailboxes *mailboxes, struct ph_view *view, uint32_t known_uid,
+                                  struct ph_view_read *read, struct ph_error *err) PH_MUST_USE;
 
 /* Like ph_cluster_plan_status. All rows older than SINCE_MS have their UIDs and MODSEQs. */
 struct ph_background *ph_cluster_plan_status_since(const struct ph_mailboxes *mailboxes,

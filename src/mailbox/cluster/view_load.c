@@ -75,6 +75,9 @@ static int load(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t m
                            : read_cold(mailboxes, view, uid, modseq,
                                        begun_us >= given_us + PH_VIEW_SETTLED_US, &loaded, err);
     }
+    if (result == PH_OK && was_ready && !loaded.is_holding && begun_us >= given_us + PH_VIEW_SETTLED_US) {
+        result = ph_cluster_view_pass_expunged(mailboxes, view, known_uid, &loaded, err);
+    }
     pthread_mutex_lock(&view->lock);
     if (result == PH_OK) {
         ph_view_take_loaded(view, &loaded, uid, modseq);

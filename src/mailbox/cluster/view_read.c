@@ -2,8 +2,10 @@
 /*
  * Reads the rows of a mailbox into the list of its view. Messages after a recent gap in the UIDs are held back.
  */
+#include "base/local.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/message/expunge_log.h"
+#include "store/mailbox/counter.h"
 
 struct reading {
     struct ph_mailboxes *mailboxes;
@@ -64,6 +66,22 @@ static int take_one(const struct ph_message_viewed *viewed, void *ctx, struct ph
     if (viewed->uid != 0 && viewed->uid < UINT32_MAX && !must_wait(reading, viewed)) {
         ph_view_read_put(reading->view, reading->read, viewed);
     }
+    return PH_OK;
+}
+
+int ph_cluster_view_pass_expunged(struct ph_mailboxes *mailboxes, struct ph_view *view, uint32_t known_uid,
+                                  struct ph_view_read *read, struct ph_error *err)
+{
+    const uint32_t last = read->last_uid > known_uid ? read->last_uid : known_uid;
+    struct reading reading = {.mailboxes = mailboxes, .view = view, .known_uid = UINT32_MAX};
+    uint64_t assigned = 0;
+    bool exists;
+    PH_TRY(ph_store_counter_get(mailboxes->db, PH_COUNTER_UID, &view->mailbox, &assigned, &exists, err));
+    ph_arena_init(&reading.arena, 0);
+    if (assigned > last && assigned < UINT32_MAX && are_over(&reading, last + 1, (uint32_t)assigned)) {
+        read->last_uid = (uint32_t)assigned;
+    }
+    ph_arena_fini(&reading.arena);
     return PH_OK;
 }
 

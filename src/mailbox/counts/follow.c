@@ -9,6 +9,7 @@
 #include "mailbox/counts/snapshot.h"
 #include "mailbox/email/threads.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/message/unfinished.h"
 #include "mime/summary.h"
 #include "store/message/state.h"
 
@@ -102,6 +103,28 @@ static int take_unlisted(struct ph_count_snapshot *snapshot, const struct ph_uui
     return PH_OK;
 }
 
+/* One datacenter may have added a message again while another expunged its earlier row. The tombstones of the expunge then hide it from
+ * POP3 and from the email index. The server that added it checks that too, unless it stops first. */
+static void check_survivors(const struct ph_count_snapshot *snapshot, const struct ph_change *changes,
+                            size_t change_count, const struct ph_message_state *states, size_t count,
+                            struct ph_arena *arena)
+{
+    struct ph_news_item *items = ph_arena_alloc(arena, change_count * sizeof *items);
+    struct ph_unfinished write = {changes[0].mailbox, items};
+    for (size_t i = 0, at = 0; i < change_count; i++) {
+        while (at < count && memcmp(&states[at].row.message_id, &changes[i].message, PH_UUID_BYTES) < 0) {
+            at++;
+        }
+        if (at < count && states[at].exists && changes[i].kind == PH_CHANGE_EXPUNGED &&
+            ph_uuid_eq(&states[at].row.message_id, &changes[i].message)) {
+            items[write.count++] = (struct ph_news_item){.id = changes[i].message};
+        }
+    }
+    if (write.count > 0 && ph_db_may_lag(snapshot->mailboxes->db)) {
+        ph_unfinished_queue(snapshot->mailboxes, &write, PH_UNFINISHED_DELAY_MS);
+    }
+}
+
 /* Skips the mailboxes that the table does not have yet: add_new_mailboxes reads them later. */
 static int apply_page(struct ph_count_snapshot *snapshot, const struct ph_change_page *page,
                       struct ph_arena *arena, struct ph_error *err)
@@ -118,6 +141,7 @@ static int apply_page(struct ph_count_snapshot *snapshot, const struct ph_change
     qsort(changes, page->count, sizeof *changes, by_mailbox_and_message);
     for (size_t at = 0; result == PH_OK && at < page->count;) {
         const struct ph_uuid *mailbox = &changes[at].mailbox;
+        const size_t first = at;
         size_t count = 0;
         for (; at < page->count && ph_uuid_eq(&changes[at].mailbox, mailbox); at++) {
             if (count == 0 || !ph_uuid_eq(&ids[count - 1], &changes[at].message)) {
@@ -133,6 +157,9 @@ static int apply_page(struct ph_count_snapshot *snapshot, const struct ph_change
         if (result == PH_OK && count > 0) {
             result =
                 ph_store_message_state_get(snapshot->mailboxes->db, mailbox, ids, count, arena, states, err);
+        }
+        if (result == PH_OK) {
+            check_survivors(snapshot, changes + first, at - first, states, count, arena);
         }
         for (size_t i = 0; result == PH_OK && i < count; i++) {
             result = add_state(snapshot, &states[i], &entries, err);

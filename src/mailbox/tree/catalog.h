@@ -76,11 +76,13 @@ void ph_catalog_rename(struct ph_mailboxes *mailboxes, const struct ph_mailbox_r
 /* Adds to PLAN that ROW belongs to the account of its user. The next listing names it. */
 void ph_catalog_add(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_plan *plan);
 
-/* These three are for Cassandra. Closing takes the names of COUNT mailboxes of one user away, in every datacenter. */
+/* These four are for Cassandra. Closing takes the names of COUNT mailboxes of one user away, in every datacenter. */
 int ph_catalog_close(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *rows, size_t count,
                      bool ends_account, struct ph_error *err) PH_MUST_USE;
 int ph_catalog_reopen(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                       struct ph_error *err) PH_MUST_USE;
+/* Reports whether the catalog has ROW, and not as closed. False if that cannot be read. Blocks. */
+bool ph_catalog_is_open(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row);
 /* Call it when the mailboxes have been removed. It schedules the search for messages that were in flight. */
 int ph_catalog_closed(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *rows, size_t count,
                       bool ends_account, struct ph_error *err) PH_MUST_USE;
@@ -102,6 +104,9 @@ int ph_catalog_recover(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                        struct ph_error *err) PH_MUST_USE;
 /* Does that for every mailbox of the store that the index lacks, including those that earlier releases have hidden. */
 int ph_catalog_recover_all(struct ph_mailboxes *mailboxes, size_t *out_count,
+                           struct ph_error *err) PH_MUST_USE;
+/* Returns 1 if the mailbox ID was deleted with its account in the last 60 days, and nobody has it now. Otherwise 0, or an error. */
+int ph_catalog_was_removed(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                            struct ph_error *err) PH_MUST_USE;
 /* Deletes a mailbox of an account that was removed, with its messages. */
 int ph_catalog_purge(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "account/records.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -76,6 +77,15 @@ int ph_catalog_reopen(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
     return ph_catalog_settle(mailboxes, row->user, NULL, err);
 }
 
+bool ph_catalog_is_open(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_catalog_entry entry;
+    const struct ph_bytes owner = ph_catalog_owner_of(mailboxes, row->user, false, &arena);
+    return ph_catalog_get(mailboxes->db, owner, &row->id, &arena, &entry, &(struct ph_error){0}) == PH_OK &&
+           entry.is_listed && !entry.is_closed;
+}
+
 /* A failure to reach another datacenter does not hide the messages that this one has. */
 static int find_empty(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, struct ph_error *err)
 {
@@ -129,6 +139,8 @@ int ph_catalog_purge(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, s
 
 /* ---- When no write can be in flight any more ---- */
 
+enum { REMOVAL_MARK_SECONDS = 60 * 86400 };
+
 struct sweep {
     struct ph_retry retry;
     struct ph_mailboxes *mailboxes;
@@ -140,6 +152,40 @@ struct sweep {
     struct ph_uuid ids[]; /* followed by the user and the owner */
 };
 
+/* Returns 1 if the mailbox ID of the removed USER is nobody's. One with an own row, and the INBOX that the name derives now, may be
+ * the next user's. */
+static int is_ownerless(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *id,
+                        struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_mailbox_row row;
+    ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &row);
+    if (ph_uuid_eq(&row.id, id)) {
+        return PH_OK;
+    }
+    row.id = *id;
+    const bool was_everywhere = ph_db_set_everywhere(true);
+    const int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &row, err);
+    (void)ph_db_set_everywhere(was_everywhere);
+    return result == PH_ENOTFOUND ? 1 : result;
+}
+
+static struct ph_bytes removal_key(const struct ph_uuid *id, struct ph_arena *arena)
+{
+    char text[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(id, text);
+    return ph_bytes_str(ph_arena_printf(arena, "#%s/removed", text));
+}
+
+int ph_catalog_was_removed(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_bytes user = {0};
+    PH_TRY(ph_record_get(mailboxes->db, PH_RECORD_UNLISTED, PH_BYTES(""), removal_key(id, &arena), &arena,
+                         &user, err));
+    return user.len == 0 ? PH_OK : is_ownerless(mailboxes, user, id, err);
+}
+
 static int sweep_one(const struct sweep *sweep, const struct ph_uuid *id, struct ph_arena *arena,
                      struct ph_error *err)
 {
@@ -148,16 +194,9 @@ static int sweep_one(const struct sweep *sweep, const struct ph_uuid *id, struct
     const struct ph_bytes owner = ph_bytes_of(user.ptr + user.len, sweep->owner_len);
     struct ph_catalog_entry entry;
     if (sweep->ends_account) {
-        /* A mailbox with an own row, and the INBOX that the name derives now, may be the next user's. */
-        struct ph_mailbox_row row;
-        ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &row);
-        int result = ph_uuid_eq(&row.id, id) ? PH_OK : find_empty(mailboxes, id, err);
-        row.id = *id;
-        const bool was_everywhere = ph_db_set_everywhere(true);
-        result =
-            result == PH_ECONFLICT ? ph_store_mailbox_get_by_id(mailboxes->db, arena, &row, err) : result;
-        (void)ph_db_set_everywhere(was_everywhere);
-        return result == PH_ENOTFOUND ? ph_catalog_purge(mailboxes, id, err) : result;
+        int result = find_empty(mailboxes, id, err);
+        result = result == PH_ECONFLICT ? is_ownerless(mailboxes, user, id, err) : result;
+        return result == 1 ? ph_catalog_purge(mailboxes, id, err) : result;
     }
     /* After a rename of the user, a listing does it. */
     if (!ph_bytes_eq(owner, ph_catalog_owner_of(mailboxes, user, false, arena))) {
@@ -210,6 +249,11 @@ int ph_catalog_closed(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
                           &(struct ph_catalog_entry){
                               .id = rows[i].id, .is_listed = ends_account, .is_closed = ends_account},
                           &plan);
+        if (ends_account) { /* for the scrub, if this process stops before the sweep */
+            const struct ph_record_entry mark = {removal_key(&rows[i].id, &arena), user};
+            ph_record_put_expiring(mailboxes->db, &plan, PH_RECORD_UNLISTED, PH_BYTES(""), &mark,
+                                   REMOVAL_MARK_SECONDS);
+        }
     }
     memcpy(sweep->ids + count, user.ptr, user.len);
     memcpy((char *)(sweep->ids + count) + user.len, owner.ptr, owner.len);

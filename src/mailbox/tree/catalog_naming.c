@@ -11,7 +11,10 @@
 
 #include <xxhash.h>
 
+#include "account/account_state.h"
+#include "account/identity.h"
 #include "base/local.h"
+#include "db/cluster.h"
 #include "db/optional.h"
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
@@ -24,7 +27,22 @@ enum { LINKS_MAX = 8, HASHED_UID_VALIDITY_MAX = 1000000000, EARLIEST_US = 1 };
 
 enum origin { HASHED, SUCCESSOR, RANDOM };
 
-/* Replaces the id of ROW until it is neither retired nor that of a mailbox with another name. */
+static int find_taken(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, bool *out_is_taken,
+                      struct ph_error *err)
+{
+    if (!mailboxes->caps.has_catalog) {
+        return ph_store_mailbox_id_is_of_another(mailboxes->db, row, out_is_taken, err);
+    }
+    PH_LOCAL_ARENA(arena);
+    struct ph_mailbox_row own = {.id = row->id};
+    struct ph_error cause = {0};
+    const int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &own, &cause);
+    *out_is_taken =
+        result == PH_OK && (!ph_bytes_eq(own.name, row->name) || !ph_bytes_eq(own.user, row->user));
+    return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
+}
+
+/* Replaces the id of ROW until it is neither retired nor that of a mailbox with another name or owner. */
 static int choose_id(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row, enum origin *out_origin,
                      struct ph_error *err)
 {
@@ -41,8 +59,7 @@ static int choose_id(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row,
             *out_origin = SUCCESSOR;
             continue;
         }
-        result =
-            result == PH_OK ? ph_store_mailbox_id_is_of_another(mailboxes->db, row, &is_taken, err) : result;
+        result = result == PH_OK ? find_taken(mailboxes, row, &is_taken, err) : result;
         if (result != PH_OK || !is_taken) {
             return result;
         }
@@ -82,6 +99,45 @@ static uint32_t hash_uid_validity(const struct ph_mailboxes *mailboxes, const st
                       (XXH3_64bits_withSeed(id->b, PH_UUID_BYTES, (uint64_t)created_us) % range));
 }
 
+struct holder_check {
+    struct ph_plan_hook hook;
+    struct ph_account_states *states;
+    const struct ph_clock *clock;
+    struct ph_bytes user;
+    uint64_t mark;
+    uint64_t until_us; /* monotonic */
+};
+
+static void check_holder(struct ph_plan *plan, struct ph_plan_hook *hook)
+{
+    const struct holder_check *check = (const struct holder_check *)hook;
+    if (ph_identity_has_changed(check->states, check->user, check->mark) ||
+        ph_account_state_get(check->states, PH_ACCOUNT_RENAMED, check->user, NULL, NULL) ||
+        (ph_mono_us(check->clock) > check->until_us && !ph_account_states_are_fresh(check->states))) {
+        ph_plan_expire(plan, EARLIEST_US);
+    }
+}
+
+/* Ids depend on the name's holder. A server that was frozen during a rename would derive the id of the former holder's mailbox. */
+static int require_same_holder(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+                               struct ph_error *err)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    if (states == NULL || !mailboxes->caps.has_catalog) {
+        return PH_OK;
+    }
+    struct holder_check *check = ph_arena_alloc(plan->arena, sizeof *check);
+    *check = (struct holder_check){.hook = {.run = check_holder},
+                                   .states = states,
+                                   .clock = mailboxes->clock,
+                                   .user = ph_arena_bytes(plan->arena, ph_hidden_account(user))};
+    check->mark = ph_account_states_mark(states);
+    PH_TRY(ph_account_states_are_fresh(states) ? PH_OK : ph_account_states_poll(states, err));
+    check->until_us = ph_mono_us(mailboxes->clock) + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000));
+    ph_plan_hook_add(plan, &check->hook);
+    return PH_OK;
+}
+
 int ph_catalog_create(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row,
                       struct ph_mailbox_creation how, struct ph_plan *plan, struct ph_error *err)
 {
@@ -89,6 +145,7 @@ int ph_catalog_create(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row
     const bool is_agreed = ph_mailbox_has_agreed_uid_validity(mailboxes, row->user);
     enum origin origin;
     int64_t created_us = 0;
+    PH_TRY(require_same_holder(mailboxes, row->user, plan, err));
     ph_mailbox_row_new(mailboxes, row->user, row->name, row);
     PH_TRY(choose_id(mailboxes, row, &origin, err));
     if ((is_agreed || is_unconditional) && origin != RANDOM) {
@@ -110,8 +167,12 @@ int ph_catalog_create(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row
                                  plan);
     }
     /* The own row is dated back, so that a creation in one datacenter cannot undo a rename of the same mailbox in another. */
-    const bool is_dated = is_agreed && !ph_mailbox_name_is_inbox(row->name);
-    ph_store_mailbox_create(plan, row, how.if_exists, is_unconditional, is_dated ? (uint64_t)created_us : 0);
+    uint64_t written_us = is_agreed ? (uint64_t)created_us : 0;
+    if (is_agreed &&
+        ph_mailbox_name_is_inbox(row->name)) { /* a late write must not undo a rename of the user */
+        written_us = ph_db_message_time_us(mailboxes->db);
+    }
+    ph_store_mailbox_create(plan, row, how.if_exists, is_unconditional, written_us);
     return PH_OK;
 }
 

@@ -215,7 +215,8 @@ static bool must_reopen(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
     return is_refused || ph_mailbox_check_empty(mailboxes, &row->id, &ignored) == PH_ECONFLICT;
 }
 
-/* Turns new mail away, and runs DELETE. A listing reopens a mailbox whose deletion takes minutes, so that one is closed again. */
+/* Turns new mail away, and runs DELETE. A listing reopens a mailbox whose deletion takes minutes, and so does a concurrent
+ * deletion that fails. It is then closed again. */
 static int close_and(int (*delete)(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                                    const struct ph_mailbox_row *row, struct ph_error *err),
                      struct ph_mailboxes *mailboxes, const struct ph_access *access,
@@ -229,7 +230,8 @@ static int close_and(int (*delete)(struct ph_mailboxes *mailboxes, const struct 
         const uint64_t begun_us = ph_mono_us(mailboxes->clock);
         result = ph_catalog_close(mailboxes, row, 1, false, err);
         result = result == PH_OK ? delete (mailboxes, access, row, err) : result;
-        is_due = ph_mono_us(mailboxes->clock) - begun_us > REOPENED_AFTER_US;
+        is_due = ph_mono_us(mailboxes->clock) - begun_us > REOPENED_AFTER_US ||
+                 (result == PH_OK && ph_catalog_is_open(mailboxes, row));
     }
     struct ph_error ignored = {0}; /* the last step, or a later listing, does what fails here */
     (void)!ph_catalog_closed(mailboxes, row, 1, false, &ignored);

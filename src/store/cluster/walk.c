@@ -56,8 +56,13 @@ int ph_store_imap_uid_content_walk(struct ph_db *db, int64_t after,
     }
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_walk_content row = {0};
+        bool flag = false;
+        const bool has_content = ph_row_blob_id(rows, 2, &row.header) && ph_row_blob_id(rows, 3, &row.body);
+        row.has_draft_flag = ph_row_bool(rows, 6, &flag);
+        row.is_remnant = !has_content && !ph_row_bool(rows, 7, &flag);
         if (!ph_row_i64(rows, 0, &row.token) || !ph_row_uuid(rows, 1, &row.message_id) ||
-            !ph_row_blob_id(rows, 2, &row.header) || !ph_row_blob_id(rows, 3, &row.body)) {
+            !ph_row_uuid(rows, 4, &row.mailbox_id) || !ph_row_i64(rows, 5, &row.uid) ||
+            (!has_content && !row.is_remnant)) {
             result = ph_fail(err, PH_ECORRUPT, "imapUidTable: a row has no content id");
             break;
         }
@@ -68,4 +73,11 @@ int ph_store_imap_uid_content_walk(struct ph_db *db, int64_t after,
     }
     ph_rows_end(&rows);
     return result;
+}
+
+void ph_store_remnant_remove(struct ph_plan *plan, const struct ph_walk_content *row, uint64_t before_us)
+{
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_IMAP_UID_CLEAR_FLAGS, ph_uuid_value(&row->message_id),
+                ph_uuid_value(&row->mailbox_id), ph_i64(row->uid), ph_i64((int64_t)before_us),
+                ph_bool(row->has_draft_flag));
 }

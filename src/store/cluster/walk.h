@@ -46,7 +46,15 @@ struct ph_walk_content {
     struct ph_uuid message_id;
     struct ph_blob_id header;
     struct ph_blob_id body;
+    /* A row that has only flags: they were changed in one datacenter after another had deleted the message. */
+    bool is_remnant;
+    bool has_draft_flag;
+    struct ph_uuid mailbox_id;
+    int64_t uid;
 };
+
+/* Adds to PLAN the removal of the flags that the remnant ROW and its listing row got before BEFORE_US. */
+void ph_store_remnant_remove(struct ph_plan *plan, const struct ph_walk_content *row, uint64_t before_us);
 
 /* imapUidTable again, as a quorum of every datacenter has it. PH_ECORRUPT: a row that does not name its content. */
 int ph_store_imap_uid_content_walk(struct ph_db *db, int64_t after,

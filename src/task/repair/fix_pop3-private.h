@@ -18,6 +18,7 @@ struct ph_fix_pop3_look {
     bool has_truth;
     bool has_size; /* the truth's */
     bool is_listed;
+    bool was_removed; /* its mailbox, with the account; set only for the first row of one */
     bool is_late;
     bool is_hidden; /* by the floor, but for pop3late */
     uint64_t size;

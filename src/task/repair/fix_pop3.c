@@ -2,6 +2,7 @@
 #include "task/repair/fix_pop3-private.h"
 
 #include "base/local.h"
+#include "mailbox/tree/catalog.h"
 #include "store/cluster/pop3_floor.h"
 #include "task/repair/repair-private.h"
 
@@ -12,6 +13,7 @@ struct fix {
     struct ph_repair_run run;
     struct ph_fix_pop3_look batch[PH_FIX_POP3_BATCH];
     size_t batch_count;
+    struct ph_uuid last_mailbox;
     struct ph_uuid floor_of;
     struct ph_pop3_floor floor;
     struct ph_arena arena; /* the floor's */
@@ -73,11 +75,29 @@ static int report(struct fix *fix, const struct ph_uuid *mailbox, const struct p
     return PH_OK;
 }
 
+/* Deletes the mail that was still on its way when its account was removed. */
+static int purge_if_removed(struct fix *fix, const struct ph_fix_pop3_look *look, struct ph_error *err)
+{
+    const struct ph_repair_options *options = fix->run.options;
+    const struct ph_repair_finding finding = {.kind = PH_FIX_POP3_UNFINISHED,
+                                              .is_repaired = !options->is_dry_run,
+                                              .mailbox = look->mailbox,
+                                              .message = look->message};
+    const int result =
+        look->was_removed ? ph_catalog_was_removed(options->mailboxes, &look->mailbox, err) : 0;
+    if (result != 1) {
+        return result;
+    }
+    PH_TRY(options->is_dry_run ? PH_OK : ph_catalog_purge(options->mailboxes, &look->mailbox, err));
+    return ph_repair_report(&fix->run, &finding, err);
+}
+
 static int verify(struct ph_repair_run *run, void *items, size_t total, struct ph_error *err)
 {
     const struct ph_fix_pop3_look *looks = items;
     struct ph_suspect list[PH_FIX_POP3_BATCH];
     for (size_t at = 0; at < total;) {
+        PH_TRY(purge_if_removed((struct fix *)run, &looks[at], err));
         struct ph_suspects suspects = {looks[at].mailbox, list, 0, ph_repair_reconcile_flags(run)};
         while (at < total && suspects.count < PH_FIX_POP3_BATCH &&
                ph_uuid_eq(&looks[at].mailbox, &suspects.mailbox)) {
@@ -98,7 +118,7 @@ static int end_batch(struct ph_repair_run *run, struct ph_error *err)
     struct fix *fix = (struct fix *)run;
     int result = ph_fix_pop3_look_at(fix->run.options, fix->batch, fix->batch_count, err);
     for (size_t i = 0; result == PH_OK && i < fix->batch_count; i++) {
-        if (ph_fix_pop3_is_suspect(&fix->batch[i])) {
+        if (fix->batch[i].was_removed || ph_fix_pop3_is_suspect(&fix->batch[i])) {
             result = ph_repair_suspect(run, &fix->batch[i], err);
         }
     }
@@ -121,7 +141,12 @@ static int each_row(const struct ph_walk_row *row, void *ctx, struct ph_error *e
         look->is_listed = true;
         look->listed_size = row->size;
         look->wants = PH_FIX_POP3_WANTS_TRUTH;
-        result = look_at_floor(fix, look, err);
+        if (!ph_uuid_eq(&fix->last_mailbox, &look->mailbox)) {
+            result = ph_catalog_was_removed(fix->run.options->mailboxes, &look->mailbox, err);
+            look->was_removed = result == 1;
+            fix->last_mailbox = look->mailbox;
+        }
+        result = result >= 0 ? look_at_floor(fix, look, err) : result;
     } else {
         fix->run.counts->rows[PH_FIX_POP3_MESSAGE_ROWS]++;
         look->has_truth = true;
@@ -142,7 +167,7 @@ static int scan(struct ph_repair_run *run, struct ph_error *err)
     struct fix *fix = (struct fix *)run;
     struct ph_db *db = run->options->db;
     fix->batch_count = 0;
-    fix->floor_of = (struct ph_uuid){{0}};
+    fix->floor_of = fix->last_mailbox = (struct ph_uuid){{0}};
     return run->walk.pass == PASS_MAILDROPS
                ? ph_store_pop3_metadata_walk(db, run->walk.position, each_row, fix, err)
                : ph_store_imap_uid_walk(db, run->walk.position, each_row, fix, err);

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "db/trusted_date.h"
 #include "store/cluster/walk.h"
 #include "task/id_filter.h"
@@ -72,6 +73,13 @@ static void note_named(struct sweep *sweep, const struct ph_blob_id *id)
 static int each_message(const struct ph_walk_content *row, void *ctx, struct ph_error *err)
 {
     struct sweep *sweep = ctx;
+    if (row->is_remnant && sweep->doubts == NULL && !sweep->run.options->is_dry_run) {
+        PH_LOCAL_ARENA(arena);
+        struct ph_plan plan;
+        ph_plan_init(&plan, &arena);
+        ph_store_remnant_remove(&plan, row, sweep->oldest_us);
+        PH_TRY(ph_db_apply(sweep->run.options->db, &plan, err));
+    }
     note_named(sweep, &row->header);
     note_named(sweep, &row->body);
     /* Its partition may have more rows: a scan resumes from the previous message. */

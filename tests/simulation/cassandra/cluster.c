@@ -313,6 +313,15 @@ void sim_cassandra_drop_link_hints(void)
     cluster.link.drops_hints = true;
 }
 
+bool sim_cassandra_drops_hints(void)
+{
+    bool drops = cluster.link.drops_hints;
+    for (unsigned node = 0; node < cql_node_count(); node++) {
+        drops |= cluster.nodes[node].drops_hints;
+    }
+    return drops;
+}
+
 int64_t sim_cassandra_disturbed_until(void)
 {
     const bool is_whole = cql_reachable_from(0, false) == (1U << cql_node_count()) - 1;

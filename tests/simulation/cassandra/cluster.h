@@ -46,6 +46,8 @@ void sim_cassandra_set_cut(bool is_cut);
 /* Stores no hints for the rest of this outage of a node or of the link, as after max_hint_window. */
 void sim_cassandra_drop_node_hints(unsigned node);
 void sim_cassandra_drop_link_hints(void);
+/* An outage that has lost its hints goes on until every fault that overlaps it has ended. */
+bool sim_cassandra_drops_hints(void);
 /* Returns the time until which faults have had an effect, or may still have one; SIM_NEVER while one lasts. */
 int64_t sim_cassandra_disturbed_until(void);
 /* The same for replicas that lack acknowledged writes, which no hint will bring; SIM_NEVER until a repair. */

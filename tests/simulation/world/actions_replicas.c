@@ -244,6 +244,13 @@ static void show_problems(const struct sim_step *step)
     }
 }
 
+static void rebuild(void)
+{
+    for (try_repair(); is_incomplete(); try_repair()) {
+        sim_sleep(SIM_SECOND);
+    }
+}
+
 /* Its servers start, and `schema upgrade` runs there, before the rebuild, which follows after the seconds in the step's word. */
 static void add_datacenter(const struct sim_step *step)
 {
@@ -259,9 +266,7 @@ static void add_datacenter(const struct sim_step *step)
         sim_violation("refusal-had-effect", 0, "`schema upgrade` succeeds in a datacenter without data");
     }
     sim_sleep(rebuilt > sim_now() ? rebuilt - sim_now() : 0);
-    for (try_repair(); is_incomplete(); try_repair()) {
-        sim_sleep(SIM_SECOND);
-    }
+    rebuild();
 }
 
 /* A server without any domain defers all mail. This ends that protection in a new datacenter. */
@@ -279,7 +284,7 @@ static void complete_site(void)
             sim_disturb(sim_now());
             sim_cassandra_add_datacenter(KEYSPACE);
             needs_confirming = true;
-            try_repair();
+            rebuild();
         }
         sim_sleep(SIM_SECOND);
     }
@@ -310,7 +315,7 @@ static void before_audit(void)
     if (outage.step != NULL) {
         end_outage(SPARE_TIME);
     }
-    if (outages_without_hints > 0 || is_incomplete()) {
+    if (outages_without_hints > 0 || sim_cassandra_drops_hints() || is_incomplete()) {
         sim_await_calm();
         sim_history.is_auditing = true;
         sim_try_tokens(); /* a revocation must not need the repair */

@@ -263,6 +263,10 @@ static struct sighting look_for(unsigned message, sim_set person, int64_t audit_
             (listing->people & person) == 0 || strcmp(listing->key, sim_has_imap() ? "imap" : "jmap") != 0) {
             continue;
         }
+        if (found.audit != NULL && found.audit->source == listing->source &&
+            strcmp(found.audit->folder, listing->folder) == 0) {
+            continue; /* a survey lists a folder again if a view differs */
+        }
         found.audit = listing;
         found.is_unsure |= listing->people != person;
         found.has_notice |= has_item(listing, message, true);

@@ -114,6 +114,7 @@ static bool is_needless_warning(const char *line)
         " is being re",
         " has just been renamed",
         "event=sieve-error",
+        "transfer has account exports",        /* the files of an import */
         "error=unavailable reason=\"mailbox ", /* renamed during a delivery */
         "during the command",
         "before it was sent to Cassandra",
