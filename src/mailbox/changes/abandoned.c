@@ -76,3 +76,36 @@ int ph_change_window_settle(struct ph_change_log *log, const struct ph_uuid *acc
     }
     return result;
 }
+
+static bool settle_row(const struct ph_change_row *row, void *ctx)
+{
+    if (row->item_count > 0 && !ph_change_row_is_done(ctx, row)) {
+        const bool was_everywhere = ph_db_set_everywhere(false);
+        ph_change_row_settle(ctx, row);
+        (void)ph_db_set_everywhere(was_everywhere);
+    }
+    return true;
+}
+
+int ph_change_log_settle(struct ph_mailboxes *mailboxes, struct ph_bytes owner, struct ph_error *err)
+{
+    struct ph_change_log *log = mailboxes->change_log;
+    if (!ph_change_log_is_written(mailboxes)) {
+        return PH_OK;
+    }
+    const struct ph_uuid account = ph_change_log_account(owner);
+    const uint64_t from_us = ph_change_log_now_us(log) - (PH_CHANGE_LOG_TTL_DAYS * UINT64_C(86400000000));
+    uint32_t lanes[PH_CHANGE_LANES_MAX];
+    pthread_mutex_lock(&log->lock);
+    const size_t count = log->lane_count;
+    memcpy(lanes, log->lanes, sizeof lanes);
+    pthread_mutex_unlock(&log->lock);
+    const bool was_everywhere = ph_db_set_everywhere(ph_db_may_lag(mailboxes->db));
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        result = ph_store_change_log_range(mailboxes->db, &account, lanes[i], from_us, INT64_MAX, settle_row,
+                                           log, err);
+    }
+    (void)ph_db_set_everywhere(was_everywhere);
+    return result;
+}

@@ -32,16 +32,6 @@ static int check_buried(struct ph_change_log *log, const struct ph_change_follow
     return result;
 }
 
-static int catch_up(struct ph_change_log *log, const struct ph_change_followup *followup,
-                    struct ph_error *err)
-{
-    PH_LOCAL_HEAP struct ph_uuid *ids = ph_alloc((followup->count + 1) * sizeof *ids);
-    for (size_t i = 0; i < followup->count; i++) {
-        ids[i] = followup->changes[i].message;
-    }
-    return ph_store_change_log_catch_up(log->mailboxes->db, ids, followup->count, NULL, err);
-}
-
 /* A write with an unknown outcome may be on a single replica, and become visible only after this server has settled it or stopped.
  * So the readers, who may be the first to see it, settle it too. */
 static int perform(struct ph_retry *retry, struct ph_error *err)
@@ -52,7 +42,7 @@ static int perform(struct ph_retry *retry, struct ph_error *err)
     if (followup->kind == PH_FOLLOWUP_SLOW) {
         PH_TRY(check_buried(log, followup, &is_needed, err));
     } else if (followup->kind == PH_FOLLOWUP_REPLICATION) {
-        PH_TRY(catch_up(log, followup, err));
+        PH_TRY(ph_changes_catch_up(log->mailboxes->db, followup->changes, followup->count, err));
     }
     /* The user may have been renamed while the plan was under way. */
     struct ph_uuid account = followup->account;

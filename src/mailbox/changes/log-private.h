@@ -57,6 +57,9 @@ int ph_change_log_read_account(struct ph_change_log *log, const struct ph_uuid *
                                struct ph_uuid *account, struct ph_error *err) PH_MUST_USE;
 /* Reports whether a plan that ends now may have been built before this process learned of a renamed user. Does not block. */
 bool ph_change_log_may_have_old_owner(struct ph_change_log *log);
+/* Reads what decides the state of the messages of COUNT CHANGES from every datacenter, which copies it to this one. */
+int ph_changes_catch_up(struct ph_db *db, const struct ph_change *changes, size_t count,
+                        struct ph_error *err) PH_MUST_USE;
 /* Returns Cassandra's time. Each result is greater than the one before. */
 uint64_t ph_change_log_now_us(struct ph_change_log *log);
 /* Measures Cassandra's clock and lists the datacenters again. */

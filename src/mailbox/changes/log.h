@@ -66,6 +66,9 @@ bool ph_change_log_is_written(const struct ph_mailboxes *mailboxes);
 
 /* Logs CHANGE with PLAN. Reads the mailbox's row if its owner is not cached, and makes PLAN fail if that read fails. */
 void ph_change_log_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const struct ph_change *change);
+/* Completes the interrupted changes in OWNER's log, which no reader finds once it is removed. Reads the whole log. */
+int ph_change_log_settle(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+                         struct ph_error *err) PH_MUST_USE;
 /* Adds the removal of OWNER's log to PLAN. */
 void ph_change_log_remove(struct ph_mailboxes *mailboxes, struct ph_bytes owner, struct ph_plan *plan);
 

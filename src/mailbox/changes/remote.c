@@ -7,7 +7,9 @@
 
 #include "base/array.h"
 #include "base/local.h"
+#include "base/mem.h"
 #include "mailbox/changes/log-private.h"
+#include "store/cluster/deletion.h"
 #include "store/message/state.h"
 
 struct check {
@@ -138,6 +140,28 @@ static int settle_surviving_rows(struct ph_change_log *log, struct ph_change *ch
     return result;
 }
 
+int ph_changes_catch_up(struct ph_db *db, const struct ph_change *changes, size_t count, struct ph_error *err)
+{
+    PH_LOCAL_HEAP struct ph_uuid *ids = ph_alloc((count + 1) * sizeof *ids);
+    PH_LOCAL_HEAP struct ph_uuid *mailboxes = ph_alloc((count + 1) * sizeof *mailboxes);
+    size_t mailbox_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        size_t at = 0;
+        while (at < mailbox_count && !ph_uuid_eq(&mailboxes[at], &changes[i].mailbox)) {
+            at++;
+        }
+        if (at == mailbox_count && changes[i].kind == PH_CHANGE_EXPUNGED) {
+            mailboxes[mailbox_count++] = changes[i].mailbox;
+        }
+        ids[i] = changes[i].message;
+    }
+    if (mailbox_count > 0 && ph_store_has_deletions(db)) { /* a large expunge leaves the rows for a while */
+        PH_LOCAL(ph_deletions_fini) struct ph_deletions deletions = {0};
+        PH_TRY(ph_store_deletion_list(db, mailboxes, mailbox_count, true, &deletions, err));
+    }
+    return ph_store_change_log_catch_up(db, ids, count, NULL, err);
+}
+
 static bool has_remote(const struct ph_change_page *page)
 {
     for (size_t i = 0; i < page->count; i++) {
@@ -174,7 +198,7 @@ int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid
     size_t count = ph_changes_keep_last_remote(changes, page->count);
     struct ph_uuid *ids = ph_arena_alloc(arena, (count + 1) * sizeof *ids);
     PH_TRY(keep_differing(db, changes, &count, ids, arena, err));
-    if (ph_store_change_log_catch_up(db, ids, count, NULL, &(struct ph_error){0}) == PH_OK) {
+    if (ph_changes_catch_up(db, changes, count, &(struct ph_error){0}) == PH_OK) {
         return settle_surviving_rows(log, changes, count, ids, arena, err);
     }
     ph_change_followup_add(log, PH_FOLLOWUP_REPLICATION, account, 0, changes, count);

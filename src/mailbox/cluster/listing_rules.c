@@ -27,10 +27,11 @@ static unsigned without_both(const struct ph_listing_facts *f, struct ph_listing
 {
     const unsigned force =
         bit_if(f->has_key && !f->is_key_taken, PH_FIX_FORCE_LISTING) | PH_FIX_FORCE_MAILDROP;
-    if (f->is_mailbox_deleted) {
+    if (f->is_mailbox_deleted && mode.overrides && mode.is_everywhere) {
         return PH_FIX_REMOVE_MESSAGE;
     }
-    if (!f->has_content) {
+    if (!f->has_content ||
+        (f->is_mailbox_deleted && !f->is_expunging)) { /* the scrub would not find it once it is listed */
         return 0;
     }
     if (!f->has_timestamp || f->is_key_taken) {

@@ -114,6 +114,7 @@ static const struct {
     {"the tombstones of a repair", ROW | WAS_UNLISTED, PH_FIX_RESTORE, MISSING_BOTH, FORCED},
     {"the tombstones of a twin", ROW | TWIN, PH_FIX_RESTORE, MISSING_BOTH, PH_FIX_REMOVE_TWIN},
     {"a deleted mailbox", ROW | MAILBOX_DELETED | SCRUB, 0, DELETION, PH_FIX_REMOVE_MESSAGE},
+    {"a deleted mailbox, outside the scrub", ROW | MAILBOX_DELETED, 0, MISSING_BOTH, 0},
     {"no content yet", (ROW & ~CONTENT) | SCRUB, PH_FIX_RESTORE, MISSING_BOTH, 0},
     {"no timestamp", ROW & ~TIMESTAMP, 0, MISSING_BOTH, 0},
     {"no timestamp, in the scrub", (ROW & ~TIMESTAMP) | SCRUB, 0, MISSING_BOTH, FORCED},

@@ -307,7 +307,7 @@ static int add_missing_facts(const struct reading *r, struct ph_reconcile_row *r
     if (!facts->is_listed && (facts->taken & (PH_FIX_PROBE | PH_FIX_RESTORE)) != 0) {
         PH_TRY(read_mark(r, &row->id, &facts->was_unlisted, err));
     }
-    return round->mode.overrides && round->mode.is_everywhere && !facts->is_listed && !facts->is_in_maildrop
+    return !facts->is_listed && !facts->is_in_maildrop
                ? find_deleted_mailbox(r, &facts->is_mailbox_deleted, err)
                : PH_OK;
 }

@@ -207,7 +207,19 @@ static int open_reader(struct ph_mailboxes *mailboxes, const struct ph_message_r
     if (result != PH_OK) {
         ph_message_close(out_reader);
     }
-    return result == PH_ENOTFOUND ? judge_missing(mailboxes, row, err) : result;
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    result = judge_missing(mailboxes, row, err);
+    if (result != PH_ECORRUPT || !ph_db_may_lag(mailboxes->db) || ph_db_reads_everywhere()) {
+        return result;
+    }
+    /* The link may have been down while the content was read. */
+    (void)ph_db_set_everywhere(true);
+    result = init_reader(row, out_reader, err);
+    result = result == PH_OK ? open_reader(mailboxes, row, part, out_reader, err) : result;
+    (void)ph_db_set_everywhere(false);
+    return result;
 }
 
 int ph_message_row_open(struct ph_mailboxes *mailboxes, struct ph_message_row *row, enum ph_message_part part,

@@ -262,6 +262,7 @@ int ph_uses_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, stru
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
+    PH_TRY(ph_change_log_settle(mailboxes, from, err));
     ph_records_remove(&plan, PH_RECORD_RETIRED_IDS, from);
     ph_counts_forget_user(mailboxes, from, &plan);
     ph_change_log_remove(mailboxes, from, &plan);
