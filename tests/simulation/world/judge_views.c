@@ -320,8 +320,12 @@ static bool may_have_changed(const struct survey *s)
 {
     const struct sim_event *event;
     for (size_t i = 0; (event = sim_event_at(i)) != NULL && event->start <= s->end; i++) {
-        if (sim_may_change_mail(event, s->listing->people) && event->in_force > s->start &&
-            !sim_is_visible(event, s->listing, s->start)) {
+        /* The client has chosen the folder from those that it read after its login. */
+        const bool takes_folder = event->kind == SIM_FOLDER_DELETION || event->kind == SIM_FOLDER_RENAME;
+        const int64_t since =
+            takes_folder && s->listing->source != NULL ? s->listing->source->start : s->start;
+        if (sim_may_change_mail(event, s->listing->people) && event->in_force > since &&
+            !sim_is_visible(event, s->listing, since)) {
             return true;
         }
     }
