@@ -15,6 +15,7 @@
 #include "mailbox/tree/mailbox_delete-private.h"
 #include "mailbox/tree/retired_ids.h"
 #include "store/cluster/catch_up.h"
+#include "store/mailbox/import_state.h"
 
 int ph_catalog_close(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *rows, size_t count,
                      bool ends_account, struct ph_error *err)
@@ -119,6 +120,7 @@ int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
     }
     if (result == PH_OK) {
         ph_catalog_remove(owner, entry, &plan);
+        ph_store_import_remove_mailbox(&plan, &entry->id); /* an import may have begun during the deletion */
         PH_TRY(ph_db_apply(mailboxes->db, &plan, err));
     } else if (result == PH_ECONFLICT) {
         PH_TRY(restore(mailboxes, owner, &row, err));
