@@ -254,13 +254,3 @@ def test_check_repairs_usage_and_moves_old_settings(node, session, tmp_path):
             assert james.admin("GET", f"/quota/users/{name}/count") == 5
             assert james.admin("GET", f"/vacation/{name}")["subject"] == "Old"
             assert json.loads(server.cli("--json", "check", "--wait", "1", timeout=600).stdout) == []
-
-        # James 3.9 has its usage in another table, and its limits in quotaLimit.
-        session.execute(f"CREATE TABLE {james.keyspace}.quotaCurrentValue (identifier text, quotaComponent text, quotaType text, "
-                        "currentValue counter, PRIMARY KEY (identifier, quotaComponent, quotaType))", timeout=120)  # fmt: skip
-        with beside(james) as server:
-            newer = new_user(james, server)
-            assert accepts(newer.on_posthouse)
-            read = f"SELECT quotaType, currentValue FROM {james.keyspace}.quotaCurrentValue WHERE identifier = %s"
-            wait_for(lambda: dict(session.execute(read, [f"#private&{newer.name}"]).all()), {"count": 1, "size": len(MESSAGE)})
-            assert listed_limits(server, name) == []

@@ -9,9 +9,10 @@
 enum { EXAMPLES_MAX = 3, EXAMPLE_BYTES = 76 };
 
 static ph_doctor_james_check *const checks[] = {
-    ph_doctor_james_settings, ph_doctor_james_quota, ph_doctor_james_blobs,
-    ph_doctor_james_mappings, ph_doctor_james_pop3,  ph_doctor_james_deployment,
-    ph_doctor_james_features, ph_doctor_james_users, ph_doctor_james_properties,
+    ph_doctor_james_settings,  ph_doctor_james_quota, ph_doctor_james_blobs,
+    ph_doctor_james_mappings,  ph_doctor_james_pop3,  ph_doctor_james_deployment,
+    ph_doctor_james_features,  ph_doctor_james_users, ph_doctor_james_properties,
+    ph_doctor_james_mailboxes,
 };
 
 bool ph_doctor_james_read(struct ph_doctor_james *james, const struct ph_app_select *select,

@@ -44,6 +44,7 @@ ph_doctor_james_check ph_doctor_james_settings; /* doctor_james.c */
 ph_doctor_james_check ph_doctor_james_blobs;
 ph_doctor_james_check ph_doctor_james_mappings;
 ph_doctor_james_check ph_doctor_james_pop3;
+ph_doctor_james_check ph_doctor_james_mailboxes;
 ph_doctor_james_check ph_doctor_james_deployment; /* doctor_james_deployment.c */
 ph_doctor_james_check ph_doctor_james_features;   /* doctor_james_features.c */
 ph_doctor_james_check ph_doctor_james_users;      /* doctor_james_users.c */

@@ -44,7 +44,7 @@ static void check_version(struct ph_doctor_james *james)
             james->doctor,
             version > VERSION_KNOWN_MAX
                 ? "This version is newer than any that Posthouse knows."
-                : "Posthouse follows the source of this version, but is tested only with James 3.8.",
+                : "Posthouse is tested with the tables and rows of James 3.9, but only with a running James 3.8.",
             "try the move and the return on a copy of the keyspace first", what);
     }
 }

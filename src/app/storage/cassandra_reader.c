@@ -79,7 +79,7 @@ static int select_from(struct ph_app_reader *reader, const char *keyspace, const
     }
     const bool is_small = select->rows_max > 0 && select->rows_max < PAGE_ROWS;
     const struct ph_cql_settings settings = {
-        .consistency = PH_CQL_LOCAL_ONE,
+        .consistency = select->wants_quorum ? PH_CQL_LOCAL_QUORUM : PH_CQL_LOCAL_ONE,
         .is_idempotent = true,
         .page_rows = is_small ? (unsigned)select->rows_max : PAGE_ROWS,
     };
@@ -105,6 +105,11 @@ int ph_app_reader_settings(struct ph_app_reader *reader, ph_app_reader_each *eac
 {
     const struct ph_app_select settings = {.table = "settings", .columns = "name, value"};
     return select_from(reader, "system_views", &settings, each, ctx, err);
+}
+
+json_t *ph_app_reader_tables(const struct ph_app_reader *reader)
+{
+    return reader->tables;
 }
 
 static bool take_comment(json_t *row, void *ctx)

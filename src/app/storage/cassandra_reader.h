@@ -23,6 +23,7 @@ struct ph_app_select {
     const char *where;     /* NULL: the whole table */
     const char *values[4]; /* ends at the first NULL */
     size_t rows_max;       /* 0: no limit */
+    bool wants_quorum;     /* of this datacenter, instead of one replica */
 };
 
 /* Connects and reads the names of the tables and columns. A keyspace that does not exist has none. */
@@ -32,6 +33,9 @@ void ph_app_reader_close(struct ph_app_reader **reader);
 
 /* Names are in lower case. COLUMN NULL asks for the table alone. */
 bool ph_app_reader_has(const struct ph_app_reader *reader, const char *table, const char *column);
+
+/* Returns an object whose keys are the names of the tables. It is borrowed. */
+json_t *ph_app_reader_tables(const struct ph_app_reader *reader);
 
 /* Sets *OUT_HAS to whether the table exists and has a comment. */
 int ph_app_reader_has_comment(struct ph_app_reader *reader, const char *table, bool *out_has,

@@ -71,7 +71,8 @@ int ph_james_findings_check(const struct ph_james_findings *findings, struct ph_
     if (counts[PH_JAMES_MISSING] > 0 && counts[PH_JAMES_PLAIN] == 0) {
         return refuse(findings, PH_JAMES_MISSING,
                       "James's content is not in the configured content store: set store.content, s3.bucket "
-                      "and s3.prefix to match James's blob.properties",
+                      "and s3.prefix to match James's blob.properties, and copy the objects of "
+                      "objectstorage.namespace.read.fallback there",
                       err);
     }
     return PH_OK;

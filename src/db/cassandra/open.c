@@ -249,8 +249,9 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     uint64_t unsafe_us = 0;
     result = result == PH_OK ? ph_replication_watch_poll(&engine->replication, &unsafe_us, err) : result;
     if (result == PH_OK && engine->keyspace.is_shared) {
-        result =
-            ph_cassandra_james_tables_read(session, engine->keyspace.name, &engine->db.james_tables, err);
+        engine->db.james_increment = options->james_increment;
+        result = ph_cassandra_james_tables_read(session, engine->keyspace.name, &engine->db.james_tables,
+                                                &engine->db.james_migrated_us, err);
     }
     engine->db.engine = functions_of(&engine->keyspace);
     ph_cassandra_prepared_init(&engine->prepared, &engine->db, session, &engine->keyspace);

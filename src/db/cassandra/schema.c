@@ -111,6 +111,13 @@ const char *ph_cassandra_schema_optional_table(const char *text)
     return head != NULL && (head->where & IS_OPTIONAL) != 0 ? head->name : NULL;
 }
 
+bool ph_cassandra_schema_has_table(const char *name)
+{
+    char text[80];
+    snprintf(text, sizeof text, "SELECT * FROM %.48s", name);
+    return table_of(text) != NULL;
+}
+
 /* ---- Statements ---- */
 
 static void names_of(const struct part *head, enum part_kind kind, struct ph_buf *out)

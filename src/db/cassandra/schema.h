@@ -40,6 +40,8 @@ static inline bool ph_schema_finding_matters(const struct ph_schema_finding *fin
 bool ph_cassandra_schema_is_for_sending(const char *text);
 /* Returns the name of the OPTIONAL table that TEXT uses, or NULL. */
 const char *ph_cassandra_schema_optional_table(const char *text);
+/* Reports whether Posthouse creates the table NAME in some keyspace. Case does not matter. */
+bool ph_cassandra_schema_has_table(const char *name);
 
 /* Of the tables that KEYSPACE's variant needs, including those for sending. PH_EINVALID: there is no such keyspace. */
 int ph_cassandra_schema_check(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,

@@ -48,6 +48,7 @@ enum { STATUS, NUMBERS, READS };
 enum { HAS_MOVED = 1 }; /* ends the reads, and is no error */
 
 struct comparing {
+    const struct ph_db *db;
     const struct ph_mailbox *mailbox;
     struct ph_status_row row;
 };
@@ -63,7 +64,7 @@ static int compare_numbers(struct ph_rows *rows, size_t index, void *ctx, struct
     } else {
         uint64_t modseq;
         uint64_t given_us;
-        PH_TRY(ph_store_modseq_look_take(rows, &modseq, &given_us, err));
+        PH_TRY(ph_store_modseq_look_take(comparing->db, rows, &modseq, &given_us, err));
         holds = modseq == row->modseq;
     }
     return !holds ? HAS_MOVED : PH_OK;
@@ -75,7 +76,7 @@ int ph_cluster_read_status(struct ph_mailboxes *mailboxes, const struct ph_mailb
     if (!ph_cluster_of(mailboxes)->has_status_rows) {
         return PH_OK;
     }
-    struct comparing comparing = {.mailbox = mailbox};
+    struct comparing comparing = {.db = mailboxes->db, .mailbox = mailbox};
     struct ph_value params[READS][2];
     const struct ph_db_read reads[READS] = {
         [STATUS] = ph_store_status_read(&mailbox->id, params[STATUS]),

@@ -138,6 +138,7 @@ int ph_cluster_view_refresh(struct ph_mailboxes *mailboxes, struct ph_view *view
 
 /* The MODSEQ counter of a mailbox, and when it last changed. */
 struct counter {
+    const struct ph_db *db;
     uint64_t modseq;
     uint64_t given_us;
 };
@@ -145,7 +146,7 @@ struct counter {
 static int take_counter(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct counter *counter = (struct counter *)ctx + index;
-    return ph_store_modseq_look_take(rows, &counter->modseq, &counter->given_us, err);
+    return ph_store_modseq_look_take(counter->db, rows, &counter->modseq, &counter->given_us, err);
 }
 
 int ph_cluster_view_refresh_each(struct ph_mailboxes *mailboxes, struct ph_view **views, size_t count,
@@ -155,6 +156,7 @@ int ph_cluster_view_refresh_each(struct ph_mailboxes *mailboxes, struct ph_view 
     struct ph_value(*params)[1] = ph_alloc((count + 1) * sizeof *params);
     struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
     for (size_t i = 0; i < count; i++) {
+        counters[i].db = mailboxes->db;
         reads[i] = ph_store_modseq_look_read(&views[i]->mailbox, params[i]);
     }
     int result =

@@ -138,7 +138,7 @@ int ph_rekey_count_up(struct ph_rekey *rekey, enum ph_counter counter, const str
         struct ph_plan plan;
         ph_arena_init(&arena, 512);
         ph_plan_init(&plan, &arena);
-        ph_store_counter_advance(&plan, counter, mailbox, now, *out_from + by);
+        ph_store_counter_advance(rekey->db, &plan, counter, mailbox, now, *out_from + by);
         result = ph_db_apply(rekey->db, &plan, err);
         ph_arena_fini(&arena);
         if (result != PH_ECONFLICT && result != PH_EUNKNOWN_OUTCOME) {

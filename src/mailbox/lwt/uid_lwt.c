@@ -16,6 +16,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "base/work/retries.h"
@@ -71,6 +72,23 @@ static void attempted(struct ph_plan *plan, int result, void *ctx)
     pthread_mutex_unlock(attempt->lock);
 }
 
+/* With uid.modseq.increment, James's UIDs are above its counter, and the next ones would replace its messages. */
+static int check_counter(struct lwt_uids *uids, const struct ph_uuid *mailbox, uint64_t counter,
+                         struct ph_error *err)
+{
+    uint64_t highest = 0;
+    bool exists;
+    PH_TRY(ph_store_uid_above(uids->db, mailbox, counter, &highest, err));
+    if (highest != 0) { /* another server may just have advanced it */
+        PH_TRY(ph_store_counter_get(uids->db, PH_COUNTER_UID, mailbox, &counter, &exists, err));
+    }
+    return highest <= counter ? PH_OK
+                              : ph_fail(err, PH_EUNAVAILABLE,
+                                        "the mailbox has a UID %llu above its counter: set "
+                                        "cassandra.james_uid_increment to James's uid.modseq.increment",
+                                        (unsigned long long)(highest - counter));
+}
+
 static int read_counters(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct aim *aims,
                          unsigned count, struct ph_error *err)
 {
@@ -100,7 +118,8 @@ static int set_counters(struct lwt_uids *uids, const struct ph_uuid *mailbox, st
         ph_arena_init(&arenas[i], 512);
         ph_plan_init(&attempts[i].plan, &arenas[i]);
         if (!aims[i].is_reached) {
-            ph_store_counter_advance(&attempts[i].plan, aims[i].counter, mailbox, aims[i].from, aims[i].to);
+            ph_store_counter_advance(uids->db, &attempts[i].plan, aims[i].counter, mailbox, aims[i].from,
+                                     aims[i].to);
             pthread_mutex_lock(&lock);
             under_way++;
             pthread_mutex_unlock(&lock);
@@ -145,6 +164,10 @@ static int reach(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct ai
             pause_before(uids, attempt - 1);
         }
         int result = read_counters(uids, mailbox, aims, count, err);
+        if (result == PH_OK && attempt == 0 && aims[0].counter == PH_COUNTER_UID &&
+            ph_db_traits(uids->db)->is_shared) {
+            result = check_counter(uids, mailbox, aims[0].from, err);
+        }
         if (result == PH_OK) {
             result = set_counters(uids, mailbox, aims, count, err);
         }

@@ -16,6 +16,7 @@ struct ph_script_catalog {
     PH_ARRAY(struct ph_script_info) scripts; /* sorted by name; read() leaves is_active unset */
     struct ph_bytes active;                  /* empty: none; it may name a script that no longer exists */
     struct ph_plan plan;
+    const struct ph_script_layout *layout; /* of this user; NULL until scripts.c has chosen it */
 };
 
 struct ph_script_layout {

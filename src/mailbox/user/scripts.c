@@ -22,6 +22,7 @@ static const uint64_t SECOND_US = 1000000;
 
 struct ph_scripts {
     const struct ph_script_layout *layout;
+    bool has_own_scripts; /* next to those of James 3.9, which releases up to 0.3.0 did not use */
     struct ph_script_limits limits;
     struct ph_script_cache *cache;
     atomic_bool is_in_use;           /* false: no user has a script, so deliveries read nothing */
@@ -54,6 +55,14 @@ struct ph_scripts *ph_scripts_new(struct ph_mailboxes *mailboxes)
     struct ph_scripts *scripts = ph_zalloc(sizeof *scripts);
     scripts->layout = ph_db_has_james_tables(mailboxes->db, PH_JAMES_SIEVE) ? &ph_script_layout_james
                                                                             : &ph_script_layout_annotations;
+    if (scripts->layout == &ph_script_layout_james &&
+        !ph_db_has_james_tables(mailboxes->db, PH_JAMES_SIEVE_QUOTA_3_8)) {
+        bool is_used = false;
+        scripts->has_own_scripts =
+            ph_script_layout_annotations.is_in_use(mailboxes->db, &is_used, &(struct ph_error){0}) != PH_OK ||
+            is_used;
+        atomic_store(&scripts->is_in_use, scripts->has_own_scripts);
+    }
     scripts->limits = (struct ph_script_limits){PH_SCRIPTS_DEFAULT_MAX_COUNT, PH_SCRIPTS_DEFAULT_MAX_BYTES};
     scripts->cache = ph_script_cache_new(
         mailboxes->caps.sees_all_changes ? PH_CACHE_FOREVER : PH_SCRIPTS_CACHE_SECONDS * SECOND_US);
@@ -100,12 +109,28 @@ static uint64_t state_of(const struct ph_script_list *list)
     return state;
 }
 
+/* A user who has scripts in our own layout keeps it until the last one is deleted. */
+static int choose_layout(struct ph_script_catalog *catalog, struct ph_error *err)
+{
+    const struct ph_scripts *scripts = catalog->mailboxes->scripts;
+    if (catalog->layout != NULL) {
+        return PH_OK;
+    }
+    struct ph_script_catalog own = {catalog->mailboxes, catalog->user, catalog->arena};
+    const int result = scripts->has_own_scripts ? ph_script_layout_annotations.read(&own, err) : PH_OK;
+    catalog->layout =
+        own.scripts.count > 0 || result != PH_OK ? &ph_script_layout_annotations : scripts->layout;
+    ph_array_fini(&own.scripts);
+    return result;
+}
+
 /* Reads CATALOG. *OUT_LIST is a copy in its arena; the caller frees the catalog's array. */
 static int read_catalog(struct ph_script_catalog *catalog, struct ph_script_list *out_list,
                         struct ph_error *err)
 {
     *out_list = (struct ph_script_list){0};
-    PH_TRY(catalog->mailboxes->scripts->layout->read(catalog, err));
+    PH_TRY(choose_layout(catalog, err));
+    PH_TRY(catalog->layout->read(catalog, err));
     if (catalog->scripts.count > 0) {
         out_list->count = catalog->scripts.count;
         out_list->items =
@@ -148,8 +173,9 @@ static int fail_not_found(struct ph_bytes name, struct ph_error *err)
 static int read_content(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_bytes *out_content,
                         struct ph_error *err)
 {
+    PH_TRY(choose_layout(catalog, err));
     int result = ph_script_name_check(name, NULL) == PH_OK
-                     ? catalog->mailboxes->scripts->layout->get(catalog, name, out_content, err)
+                     ? catalog->layout->get(catalog, name, out_content, err)
                      : PH_ENOTFOUND;
     return result == PH_ENOTFOUND ? fail_not_found(name, err) : result;
 }
@@ -196,7 +222,6 @@ int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_bytes user,
 /* ---- Changing ---- */
 
 struct change {
-    const struct ph_script_layout *layout;
     struct ph_arena arena;
     struct ph_script_catalog catalog;
     struct ph_script_list list;
@@ -208,7 +233,6 @@ static int begin_change(struct change *change, struct ph_mailboxes *mailboxes, c
                         struct ph_bytes user, struct ph_error *err)
 {
     *change = (struct change){
-        .layout = mailboxes->scripts->layout,
         .catalog = {.mailboxes = mailboxes, .user = user, .arena = &change->arena},
         .lock = &mailboxes->scripts->locks[ph_hash_bytes(user) % LOCKS],
     };
@@ -242,13 +266,13 @@ static int check_quota(struct change *change, const struct ph_script_info *old, 
 {
     uint64_t quota_bytes = UINT64_MAX;
     uint64_t total_bytes = size_bytes;
-    if (change->layout->quota == NULL || (old != NULL && size_bytes <= old->size_bytes)) {
+    if (change->catalog.layout->quota == NULL || (old != NULL && size_bytes <= old->size_bytes)) {
         return PH_OK;
     }
     for (size_t i = 0; i < change->list.count; i++) {
         total_bytes += &change->list.items[i] == old ? 0 : change->list.items[i].size_bytes;
     }
-    PH_TRY(change->layout->quota(&change->catalog, &quota_bytes, err));
+    PH_TRY(change->catalog.layout->quota(&change->catalog, &quota_bytes, err));
     if (total_bytes > quota_bytes) {
         return ph_fail(err, PH_ELIMIT, "the scripts would exceed the Sieve quota of %llu bytes",
                        (unsigned long long)quota_bytes);
@@ -302,7 +326,7 @@ int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *acces
     struct change change;
     int result = begin_change(&change, mailboxes, access, user, err);
     result = result == PH_OK ? check_space(&change, name, content.len, err) : result;
-    if (result == PH_OK && change.layout->needs_utf8 && !ph_utf8_is_valid(content)) {
+    if (result == PH_OK && change.catalog.layout->needs_utf8 && !ph_utf8_is_valid(content)) {
         result = ph_fail(err, PH_EINVALID, "the script must be UTF-8 in a keyspace shared with James");
     }
     if (result == PH_OK) {
@@ -311,10 +335,10 @@ int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *acces
             old != NULL ? *old
                         : (struct ph_script_info){.id = ph_uuid_gen_next(mailboxes->ids), .name = name};
         script.stored_us = ph_real_us(mailboxes->clock);
-        change.layout->put(&change.catalog, &script, content, script.size_bytes);
+        change.catalog.layout->put(&change.catalog, &script, content, script.size_bytes);
         /* A race between nodes can leave a deleted script's name as the active one. A new script must not inherit that. */
         if (old == NULL && ph_bytes_eq(change.catalog.active, name)) {
-            change.layout->activate(&change.catalog, NULL, NULL);
+            change.catalog.layout->activate(&change.catalog, NULL, NULL);
         }
     }
     result = end_change(&change, result, err);
@@ -332,7 +356,7 @@ int ph_scripts_activate(struct ph_mailboxes *mailboxes, const struct ph_access *
     }
     /* Another datacenter may have activated a script that has not arrived. */
     if (result == PH_OK && (change.list.count > 0 || ph_db_may_lag(mailboxes->db))) {
-        change.layout->activate(&change.catalog, ph_script_list_active(&change.list), script);
+        change.catalog.layout->activate(&change.catalog, ph_script_list_active(&change.list), script);
     }
     return end_change(&change, result, err);
 }
@@ -352,11 +376,11 @@ static int plan_rename(struct change *change, struct ph_bytes name, struct ph_by
     PH_TRY(read_content(&change->catalog, name, &content, err));
     struct ph_script_info renamed = *script;
     renamed.name = new_name;
-    change->layout->put(&change->catalog, &renamed, content, 0);
+    change->catalog.layout->put(&change->catalog, &renamed, content, 0);
     if (script->is_active || ph_bytes_eq(change->catalog.active, new_name)) {
-        change->layout->activate(&change->catalog, NULL, script->is_active ? &renamed : NULL);
+        change->catalog.layout->activate(&change->catalog, NULL, script->is_active ? &renamed : NULL);
     }
-    change->layout->remove(&change->catalog, script);
+    change->catalog.layout->remove(&change->catalog, script);
     return PH_OK;
 }
 
@@ -379,7 +403,7 @@ int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     } else if (result == PH_OK && script->is_active) {
         result = ph_fail(err, PH_ECONFLICT, "the script is active; deactivate it first");
     } else if (result == PH_OK) {
-        change.layout->remove(&change.catalog, script);
+        change.catalog.layout->remove(&change.catalog, script);
     }
     return end_change(&change, result, err);
 }
@@ -389,7 +413,7 @@ int ph_scripts_remove_user(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     struct change change;
     int result = begin_change(&change, mailboxes, NULL, user, err);
     if (result == PH_ECORRUPT || (result == PH_OK && change.list.count > 0)) {
-        change.layout->remove_all(&change.catalog);
+        change.catalog.layout->remove_all(&change.catalog);
         result = PH_OK;
     }
     return end_change(&change, result, err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Stores scripts in Apache James's tables: sieve, sieve_active, and the counter sieve_space that James checks its quota against.
+ * Stores scripts in Apache James's tables: sieve, sieve_active, and the counter that James checks its quota against (sieve_space in 3.8,
+ * quotaCurrentValue in 3.9).
  *
  * sieve_active decides which script runs, as in James; sieve.is_active is kept for James's LISTSCRIPTS. A script's version is
  * the write time of its content. James has no script ids: those of scripts that Posthouse wrote are records (PH_RECORD_SCRIPT_IDS),
@@ -8,9 +9,11 @@
  */
 #include "account/records.h"
 #include "base/local.h"
+#include "db/james_tables.h"
 #include "db/statement_ids.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/scripts-private.h"
+#include "store/account/james_limit.h"
 
 enum { USAGE_CHECK_SECONDS = 5 };
 
@@ -127,18 +130,20 @@ static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct p
     return read_text(catalog, PH_STMT_SCRIPT_JAMES_GET, params, 2, out_content, err);
 }
 
-/* Leaves *BYTES unchanged if there is no row. */
+/* Leaves *BYTES unchanged if there is no row, or James 3.9 has copied it. */
 static int read_quota(struct ph_db *db, ph_stmt_id stmt, struct ph_bytes key, uint64_t *bytes,
                       struct ph_error *err)
 {
     struct ph_rows *rows;
     int64_t value;
+    int64_t written_us;
     int result = ph_db_query(db, &rows, err, stmt, ph_text(key));
     if (result != PH_OK) {
         return result;
     }
     result = ph_rows_next(rows, err);
-    if (result == 1 && ph_row_i64(rows, 0, &value)) {
+    if (result == 1 && ph_row_i64(rows, 0, &value) && ph_row_i64(rows, 1, &written_us) &&
+        written_us > (int64_t)ph_db_james_migrated_us(db)) {
         *bytes = value < 0 ? UINT64_MAX : (uint64_t)value;
     }
     ph_rows_end(&rows);
@@ -149,16 +154,26 @@ static int quota(struct ph_script_catalog *catalog, uint64_t *out_bytes, struct 
 {
     struct ph_db *db = catalog->mailboxes->db;
     *out_bytes = UINT64_MAX;
-    PH_TRY(read_quota(db, PH_STMT_SCRIPT_JAMES_DEFAULT_QUOTA_GET, PH_BYTES("cluster_quota"), out_bytes, err));
-    return read_quota(db, PH_STMT_SCRIPT_JAMES_QUOTA_GET, catalog->user, out_bytes, err);
+    const bool has_old = ph_db_has_james_tables(db, PH_JAMES_SIEVE_QUOTA_3_8);
+    const bool has_new = ph_db_has_james_tables(db, PH_JAMES_USAGE_3_9);
+    PH_TRY(has_new ? ph_store_james_sieve_limit(db, PH_BYTES(""), out_bytes, err) : PH_OK);
+    PH_TRY(has_old ? read_quota(db, PH_STMT_SCRIPT_JAMES_DEFAULT_QUOTA_GET, PH_BYTES("cluster_quota"),
+                                out_bytes, err)
+                   : PH_OK);
+    PH_TRY(has_new ? ph_store_james_sieve_limit(db, catalog->user, out_bytes, err) : PH_OK);
+    return has_old ? read_quota(db, PH_STMT_SCRIPT_JAMES_QUOTA_GET, catalog->user, out_bytes, err) : PH_OK;
 }
 
 /* ---- Writing: a script is written before it is activated, and removed afterwards ---- */
 
 static void add_space(struct ph_script_catalog *catalog, int64_t bytes)
 {
-    if (bytes != 0) {
+    if (bytes != 0 && ph_db_has_james_tables(catalog->mailboxes->db, PH_JAMES_SIEVE_QUOTA_3_8)) {
         ph_plan_add(&catalog->plan, PH_STAGE_END, PH_STMT_SCRIPT_JAMES_SPACE_ADD, ph_text(catalog->user),
+                    ph_i64(bytes));
+    }
+    if (bytes != 0 && ph_db_has_james_tables(catalog->mailboxes->db, PH_JAMES_USAGE_3_9)) {
+        ph_plan_add(&catalog->plan, PH_STAGE_END, PH_STMT_SCRIPT_JAMES_3_9_SPACE_ADD, ph_text(catalog->user),
                     ph_i64(bytes));
     }
 }

@@ -39,7 +39,7 @@ static int raise_counter(const struct raising *s, enum ph_counter counter, uint6
     if (stored >= number) {
         return PH_OK;
     }
-    ph_store_counter_advance(plan, counter, s->mailbox, stored, number);
+    ph_store_counter_advance(s->m->target->db, plan, counter, s->mailbox, stored, number);
     return ph_migration_flush(s->m, plan);
 }
 

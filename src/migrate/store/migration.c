@@ -339,6 +339,9 @@ int ph_migration_run(const struct ph_migration_options *options, struct ph_migra
     result = result == PH_OK ? ph_guards_protect(m.target->db, err) : result;
     result = result == PH_OK && m.is_final ? ph_checkpoint_get(m.target->db, NULL, &checkpoint, err) : result;
     result = result == PH_OK && m.is_final ? check_source_stopped(&m) : result;
+    if (result == PH_OK && m.is_final && out_counts->is_from_james && options->check_james != NULL) {
+        result = options->check_james(options->ctx, out_counts, err);
+    }
     if (result == PH_OK && m.is_final && (out_counts->problems == 0 || options->accepts_incomplete)) {
         ph_migration_await_settled(m.target, begun_us);
         result = ph_queue_move(&m);

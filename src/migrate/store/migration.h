@@ -82,6 +82,8 @@ struct ph_migration_options {
     void (*problem)(void *ctx, const char *where, const char *text);
     void (*warning)(void *ctx, const char *text);
     void (*progress)(void *ctx, const struct ph_migration_counts *counts);
+    /* Runs before a final pass from James completes, and adds to COUNTS the problems that it reports. May be NULL. */
+    int (*check_james)(void *ctx, struct ph_migration_counts *counts, struct ph_error *err);
     void *ctx;
     unsigned audit_days; /* of the target */
     /* For a mirror or a backup: no pass is final, nothing is written to the source, and the queue is copied, not moved. */

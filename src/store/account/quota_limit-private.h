@@ -12,10 +12,11 @@
 
 /* Returns the key of NAME in quotaLimit. For a user, that is the quota root. */
 struct ph_bytes ph_quota_identifier(struct ph_arena *arena, enum ph_quota_scope scope, struct ph_bytes name);
-/* Returns the name of SCOPE in quotaLimit. */
+/* Return the name of SCOPE or TYPE in quotaLimit. */
 const char *ph_quota_scope_word(enum ph_quota_scope scope);
+const char *ph_quota_type_word(enum ph_quota_type type);
 
-/* These do the work of ph_store_quota_limits_get and ph_store_quota_limits_list where James 3.8's limits apply. */
+/* These do the work of ph_store_quota_limits_get and ph_store_quota_limits_list where James's limits apply. */
 int ph_james_limits_get(struct ph_db *db, struct ph_bytes user,
                         struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT],
                         struct ph_error *err) PH_MUST_USE;

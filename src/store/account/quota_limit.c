@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/quota_limit.h"
 
+#include "db/james_tables.h"
 #include "db/statement_ids.h"
 #include "store/account/james_limit.h"
 #include "store/account/quota_limit-private.h"
@@ -31,6 +32,11 @@ static unsigned find_word(const char *const *words, unsigned count, struct ph_by
 const char *ph_quota_scope_word(enum ph_quota_scope scope)
 {
     return scope_words[scope];
+}
+
+const char *ph_quota_type_word(enum ph_quota_type type)
+{
+    return type_words[type];
 }
 
 struct ph_bytes ph_quota_identifier(struct ph_arena *arena, enum ph_quota_scope scope, struct ph_bytes name)
@@ -112,7 +118,7 @@ static int has_rows(struct ph_db *db, ph_stmt_id stmt, bool *out_any, struct ph_
 int ph_store_quota_limits_any(struct ph_db *db, bool *out_any, struct ph_error *err)
 {
     int result = has_rows(db, PH_STMT_QUOTA_LIMIT_ANY, out_any, err);
-    return result == PH_OK && !*out_any && ph_store_james_limits_apply(db)
+    return result == PH_OK && !*out_any && ph_db_has_james_tables(db, PH_JAMES_LIMITS_3_8)
                ? has_rows(db, PH_STMT_QUOTA_JAMES_ANY, out_any, err)
                : result;
 }
@@ -129,12 +135,13 @@ static bool read_row(const struct ph_rows *rows, struct ph_quota_limit_row *out_
                     ph_row_i64(rows, 4, &value);
     unsigned scope_at = find_word(scope_words, PH_QUOTA_SCOPE_COUNT, scope);
     unsigned type_at = find_word(type_words, PH_QUOTA_TYPE_COUNT, type);
-    if (!is_whole || !ph_bytes_eq(component, PH_BYTES("mailbox")) || scope_at == PH_QUOTA_SCOPE_COUNT ||
+    if (!is_whole || !ph_bytes_ieq(component, PH_BYTES("mailbox")) || scope_at == PH_QUOTA_SCOPE_COUNT ||
         type_at == PH_QUOTA_TYPE_COUNT) {
         return false;
     }
     out_row->scope = scope_at;
     out_row->type = type_at;
+    out_row->is_james = ph_bytes_eq(component, PH_BYTES("MAILBOX"));
     out_row->max = max_of(value);
     if (scope_at == PH_QUOTA_GLOBAL) {
         out_row->name.len = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * quotaLimit: (quotaScope, identifier) / quotaComponent, quotaType -> quotaLimit. How much mail a user, each user of a domain,
- * or each user of all may have. The table and its words are those of Apache James: a user is named by his quota root,
+ * or each user of all may have. The table and its words are those of Apache James, except that it writes the component in capitals: a user is named by his quota root,
  * "#private&alice@example.org", everybody is "global", and no limit is -1. Other components than mailboxes are James's.
  */
 #ifndef PH_STORE_QUOTA_LIMIT_H
@@ -33,12 +33,13 @@ struct ph_quota_limit_row {
     struct ph_bytes name; /* a user, a domain, or empty */
     enum ph_quota_type type;
     uint64_t max;
+    bool is_james; /* it is in quotaLimit, in the spelling of James 3.9 */
 };
 /* Every limit, those of one name behind each other; EACH's first result that is not 0 ends it and is returned. The row's view lives
  * during the call. */
 int ph_store_quota_limits_list(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),
                                void *ctx, struct ph_error *err) PH_MUST_USE;
-/* Like ph_store_quota_limits_list, but without the limits of James 3.8 (store/account/james_limit.h). */
+/* Like ph_store_quota_limits_list, but only the rows of quotaLimit, in both spellings (store/account/james_limit.h). */
 int ph_store_quota_limit_rows(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),
                               void *ctx, struct ph_error *err) PH_MUST_USE;
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/counter.h"
 
+#include "base/local.h"
+#include "db/james_tables.h"
 #include "db/statement_ids.h"
 
 static const struct {
@@ -32,9 +34,21 @@ int ph_store_counter_get(struct ph_db *db, enum ph_counter counter, const struct
                      ? PH_OK
                      : ph_fail(err, PH_ECORRUPT, "%s: not a number", ph_stmt_info(stmt)->name);
     }
-    *out_number = (uint64_t)number;
+    *out_number = (uint64_t)number + ph_db_james_increment(db);
     ph_rows_end(&rows);
     return result;
+}
+
+int ph_store_uid_above(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t uid, uint64_t *out_highest,
+                       struct ph_error *err)
+{
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
+    int64_t highest = 0;
+    PH_TRY(ph_db_query(db, &rows, err, PH_STMT_MESSAGE_ID_ABOVE_COUNTER, ph_uuid_value(mailbox),
+                       ph_i64((int64_t)uid), ph_i64(UINT32_MAX)));
+    const int result = ph_rows_next(rows, err);
+    *out_highest = result == 1 && ph_row_i64(rows, 0, &highest) ? (uint64_t)highest : 0;
+    return result < 0 ? result : PH_OK;
 }
 
 int ph_store_counters_get(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_uid,
@@ -75,8 +89,8 @@ struct ph_db_read ph_store_modseq_look_read(const struct ph_uuid *mailbox, struc
     return (struct ph_db_read){PH_STMT_MODSEQ_LOOK, 1, out_params};
 }
 
-int ph_store_modseq_look_take(struct ph_rows *rows, uint64_t *out_modseq, uint64_t *out_given_us,
-                              struct ph_error *err)
+int ph_store_modseq_look_take(const struct ph_db *db, struct ph_rows *rows, uint64_t *out_modseq,
+                              uint64_t *out_given_us, struct ph_error *err)
 {
     int64_t modseq = 0;
     int64_t given_us = 0;
@@ -85,7 +99,7 @@ int ph_store_modseq_look_take(struct ph_rows *rows, uint64_t *out_modseq, uint64
         (void)ph_row_i64(rows, 0, &modseq);
         (void)ph_row_i64(rows, 1, &given_us);
     }
-    *out_modseq = (uint64_t)modseq;
+    *out_modseq = (uint64_t)modseq + ph_db_james_increment(db);
     *out_given_us = (uint64_t)given_us;
     return result < 0 ? result : PH_OK;
 }
@@ -96,15 +110,17 @@ int ph_store_modseq_look(struct ph_db *db, const struct ph_uuid *mailbox, uint64
     struct ph_rows *rows;
     int result = ph_db_query(db, &rows, err, PH_STMT_MODSEQ_LOOK, ph_uuid_value(mailbox));
     if (result == PH_OK) {
-        result = ph_store_modseq_look_take(rows, out_modseq, out_given_us, err);
+        result = ph_store_modseq_look_take(db, rows, out_modseq, out_given_us, err);
         ph_rows_end(&rows);
     }
     return result;
 }
 
-void ph_store_counter_advance(struct ph_plan *plan, enum ph_counter counter, const struct ph_uuid *mailbox,
-                              uint64_t from, uint64_t to)
+void ph_store_counter_advance(const struct ph_db *db, struct ph_plan *plan, enum ph_counter counter,
+                              const struct ph_uuid *mailbox, uint64_t from, uint64_t to)
 {
+    from -= ph_db_james_increment(db);
+    to -= ph_db_james_increment(db);
     if (from == 0) {
         ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, counters[counter].insert, ph_uuid_value(mailbox),
                         ph_i64((int64_t)to));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * messageCounter and modseq: the highest UID and MODSEQ of each mailbox that may be in use. (Their columns are
- * called nextUid and nextModseq; the next number is one above.)
+ * called nextUid and nextModseq; the next number is one above.) These functions add James's uid.modseq.increment to what is stored.
  */
 #ifndef PH_STORE_COUNTER_H
 #define PH_STORE_COUNTER_H
@@ -13,9 +13,12 @@ enum ph_counter { PH_COUNTER_UID, PH_COUNTER_MODSEQ };
 /* Of one; false in *OUT_EXISTS, and 0, for a mailbox that has none. */
 int ph_store_counter_get(struct ph_db *db, enum ph_counter counter, const struct ph_uuid *mailbox,
                          uint64_t *out_number, bool *out_exists, struct ph_error *err) PH_MUST_USE;
+/* Reads the highest UID above UID that MAILBOX lists, or 0. Only in a keyspace shared with James. */
+int ph_store_uid_above(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t uid, uint64_t *out_highest,
+                       struct ph_error *err) PH_MUST_USE;
 /* Compare and set: the plan fails with PH_ECONFLICT where the number is not FROM any more (0: where there is one). */
-void ph_store_counter_advance(struct ph_plan *plan, enum ph_counter counter, const struct ph_uuid *mailbox,
-                              uint64_t from, uint64_t to);
+void ph_store_counter_advance(const struct ph_db *db, struct ph_plan *plan, enum ph_counter counter,
+                              const struct ph_uuid *mailbox, uint64_t from, uint64_t to);
 
 /* 0 for a mailbox that has none. */
 int ph_store_counters_get(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_uid,
@@ -31,8 +34,8 @@ int ph_store_modseq_look(struct ph_db *db, const struct ph_uuid *mailbox, uint64
 
 /* The same for who looks at several side by side (ph_db_query_each). */
 struct ph_db_read ph_store_modseq_look_read(const struct ph_uuid *mailbox, struct ph_value out_params[1]);
-int ph_store_modseq_look_take(struct ph_rows *rows, uint64_t *out_modseq, uint64_t *out_given_us,
-                              struct ph_error *err) PH_MUST_USE;
+int ph_store_modseq_look_take(const struct ph_db *db, struct ph_rows *rows, uint64_t *out_modseq,
+                              uint64_t *out_given_us, struct ph_error *err) PH_MUST_USE;
 
 /* Never lowers. Before anything that uses the number. */
 void ph_store_uid_raise(struct ph_plan *plan, const struct ph_uuid *mailbox, uint64_t uid);

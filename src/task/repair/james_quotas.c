@@ -87,6 +87,9 @@ static int verify(struct ph_repair_run *run, void *list, size_t count, struct ph
 static int check_limit(const struct ph_quota_limit_row *row, void *ctx)
 {
     struct state *state = ctx;
+    if (row->is_james) {
+        return PH_OK;
+    }
     const bool moves = !state->run.options->is_dry_run;
     const struct ph_bytes name = row->scope == PH_QUOTA_GLOBAL ? PH_BYTES("all") : row->name;
     int result = moves ? ph_store_james_limit_move(state->run.options->db, row, state->err) : PH_OK;

@@ -5,6 +5,7 @@
 #include <sysexits.h>
 
 #include "admin/recovery/copy_release.h"
+#include "app/cli/transfer/james_census.h"
 #include "app/cli/transfer/pass.h"
 #include "app/command/check_config.h"
 #include "app/storage/layers.h"
@@ -12,7 +13,8 @@
 #include "base/local.h"
 
 struct run {
-    struct ph_cli_pass pass;
+    struct ph_cli_pass pass; /* first, because it is the context of the callbacks */
+    json_t *census;          /* james_census.h; NULL: none was taken */
     struct ph_config *source_config;
     struct ph_config *target_config;
 };
@@ -28,17 +30,28 @@ static void print_json(const struct run *run)
         (json_int_t)c->copied, "bytes", (json_int_t)c->bytes, "updated", (json_int_t)c->updated, "removed",
         (json_int_t)c->removed, "verified", (json_int_t)c->verified, "rows", (json_int_t)c->rows, "queued",
         (json_int_t)c->queued, "problems", run->pass.problems);
+    if (run->census != NULL) {
+        json_object_update(result, run->census);
+    }
     json_dumpf(result, stdout, JSON_INDENT(2));
     fputc('\n', stdout);
 }
 
-static void print_text(const struct ph_migration_counts *c)
+static void print_text(const struct run *run)
 {
+    const struct ph_migration_counts *c = &run->pass.counts;
     printf("mailboxes: %" PRIu64 ", of which %" PRIu64 " unchanged\n", c->mailboxes, c->mailboxes_unchanged);
     printf("messages: %" PRIu64 " copied (%" PRIu64 " bytes), %" PRIu64 " updated, %" PRIu64
            " removed, %" PRIu64 " verified\n",
            c->copied, c->bytes, c->updated, c->removed, c->verified);
     printf("other rows changed: %" PRIu64 "\nqueued messages moved: %" PRIu64 "\n", c->rows, c->queued);
+    json_t *compared = json_object_get(run->census, "compared");
+    for (void *at = json_object_iter(compared); at != NULL; at = json_object_iter_next(compared, at)) {
+        const json_t *pair = json_object_iter_value(at);
+        printf("%s in James's tables: %lld, of which the target has %lld\n", json_object_iter_key(at),
+               (long long)json_integer_value(json_object_get(pair, "source")),
+               (long long)json_integer_value(json_object_get(pair, "target")));
+    }
     if (c->is_complete && c->is_from_james) {
         puts("If Apache James was running during this pass, stop it and run this command again.");
     }
@@ -97,6 +110,15 @@ static int accept_without_source(struct run *run, int result, struct ph_error *e
     return PH_OK;
 }
 
+static int check_james(void *ctx, struct ph_migration_counts *counts, struct ph_error *err)
+{
+    struct run *run = ctx;
+    const size_t before = json_array_size(run->pass.problems);
+    const int result = ph_cli_james_census(&run->pass, run->source_config, &run->census, err);
+    counts->problems += json_array_size(run->pass.problems) - before;
+    return result;
+}
+
 static int migrate(struct run *run, struct ph_error *err)
 {
     const bool accepts_incomplete = ph_cli_has(run->pass.call, PH_CLI_ACCEPT_INCOMPLETE);
@@ -110,6 +132,7 @@ static int migrate(struct run *run, struct ph_error *err)
         return accepts_incomplete && result != PH_EBUSY ? accept_without_source(run, result, err) : result;
     }
     const struct ph_migration_options options = {
+        .check_james = check_james,
         .audit_days = run->target_config->root->audit.days,
         .verifies_all = ph_cli_has(run->pass.call, PH_CLI_VERIFY),
         .accepts_incomplete = accepts_incomplete,
@@ -148,7 +171,7 @@ int ph_cli_store_migrate(const struct ph_cli_call *call)
         if (ph_cli_has(call, PH_CLI_JSON)) {
             print_json(&run);
         } else {
-            print_text(&run.pass.counts);
+            print_text(&run);
         }
         code = json_array_size(run.pass.problems) > 0 && !run.pass.counts.is_complete ? EX_DATAERR : EX_OK;
     }
@@ -159,6 +182,7 @@ int ph_cli_store_migrate(const struct ph_cli_call *call)
     ph_channel_close(&run.pass.source);
     ph_channel_close(&run.pass.target);
     ph_cli_pass_fini(&run.pass);
+    json_decref(run.census);
     ph_config_free(&run.source_config);
     ph_config_free(&run.target_config);
     return code;

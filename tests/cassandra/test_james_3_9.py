@@ -1,0 +1,223 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Posthouse on the tables and rows of James 3.9: scripts, quotas, the settings that change what is stored, and `store migrate`."""
+
+import contextlib
+import json
+import os
+import smtplib
+
+import pytest
+from james_3_9 import OLD_LIMIT_TABLES, PASSWORD, James
+from one_node import DOMAIN, on_cassandra
+
+from support.account import Account
+from support.posthouse import Server
+from support.process import until
+from support.store_migration import migrate, store
+
+pytestmark = pytest.mark.extended
+FILING = 'require "fileinto";\r\nfileinto "Work";\r\n'
+DISCARDING = "discard;\r\n"
+NO_WARNINGS = {"quota": {"warnings": []}}
+KEPT_TABLES = {"settings", "schemaversion", "domains", "secret"}
+
+
+def letter(number):
+    return f"From: b@example.net\r\nSubject: {number}\r\n\r\nText.\r\n".encode()
+
+
+@pytest.fixture(scope="module")
+def keyspace(node, shared_session):
+    james = James(shared_session, f"james_3_9_{os.getpid()}")
+    try:
+        james.install()
+        with contextlib.closing(Server(on_cassandra(node, james.keyspace, profile="lwt", shared_with_james=True))) as server:
+            server.cli("schema", "upgrade", timeout=600)
+        yield james
+    finally:
+        shared_session.execute(f"DROP KEYSPACE IF EXISTS {james.keyspace}", timeout=300)
+
+
+@pytest.fixture
+def james(keyspace):
+    keyspace.increment = 0
+    return keyspace
+
+
+@pytest.fixture
+def stack():
+    with contextlib.ExitStack() as opened:
+        yield opened
+
+
+@pytest.fixture
+def beside(node, james, stack):
+    """Makes a server that is not started."""
+
+    def make(**keys):
+        settings = on_cassandra(node, james.keyspace, profile="lwt", shared_with_james=True, **keys)
+        return stack.enter_context(contextlib.closing(Server(settings | NO_WARNINGS | {"pop3": {"james_uidls": True}})))
+
+    return make
+
+
+def accepted(account, count):
+    """Delivers until a message is refused, at most COUNT times. Returns how many were accepted."""
+    for number in range(count):
+        try:
+            account.deliver(letter(number))
+        except (smtplib.SMTPRecipientsRefused, smtplib.SMTPDataError):
+            return number
+    return count
+
+
+def messages_in(server, user, folder):
+    shown = json.loads(server.cli("--json", "mailbox", "list", user).stdout)
+    return next(mailbox["messages"] for mailbox in shown if mailbox["name"] == folder)
+
+
+def findings(server):
+    """What `doctor` says about James."""
+    return [one["what"] for one in json.loads(server.cli("--json", "doctor", check=False, timeout=600).stdout) if one["check"] == "james"]
+
+
+def test_scripts_run_and_count_against_the_sieve_quota(james, beside):
+    user = james.new_user()
+    james.add_mailbox(user, "Work")
+    james.put_script(user, "main", FILING)
+    james.set_limit(user, len(FILING) + len(DISCARDING), component="SIEVE", kind="size")
+    server = beside().start()
+    Account(server, user, PASSWORD).deliver(letter(1))
+    assert (messages_in(server, user, "Work"), messages_in(server, user, "INBOX")) == (1, 0)
+
+    server.cli("sieve", "put", user, "second", stdin=DISCARDING.encode())
+    assert [row.script_name for row in james.run("SELECT script_name FROM .sieve WHERE user_name = %s", user)] == ["main", "second"]
+    until(lambda: james.usage(user) == {("SIEVE", "size"): len(FILING) + len(DISCARDING)})
+    refused = server.cli("sieve", "put", user, "third", stdin=b"keep;", check=False)
+    assert refused.returncode != 0 and b"Sieve quota" in refused.stderr
+
+
+def test_scripts_of_earlier_releases_still_run(james, beside):
+    """0.3.0 did not use James's tables here, so it stored scripts as a server without them does."""
+    earlier, other = james.new_user(), james.new_user()
+    james.run("DROP TABLE .sieve_active")
+    try:
+        beside().cli("sieve", "put", earlier, "old", "--activate", stdin=DISCARDING.encode())
+    finally:
+        james.run("CREATE TABLE .sieve_active (user_name text PRIMARY KEY, script_name text, date timestamp)")
+    james.put_script(other, "main", DISCARDING)
+    server = beside().start()
+    for user in (earlier, other):
+        Account(server, user, PASSWORD).deliver(letter(1))
+        assert messages_in(server, user, "INBOX") == 0
+    assert server.cli("sieve", "get", earlier, "old").stdout == DISCARDING.encode()
+
+
+def test_limits_apply_and_usage_is_counted_in_the_spelling_of_james(james, beside):
+    user = james.new_user()
+    james.set_limit(f"#private&{user}", 1)
+    server = beside().start()
+    account = Account(server, user, PASSWORD)
+    assert accepted(account, 3) == 1
+    until(lambda: james.usage(f"#private&{user}") == {("MAILBOX", "count"): 1, ("MAILBOX", "size"): len(account.fetch()[0])})
+    server.cli("quota", "set", user, "--messages", "2")
+    assert james.limits(user) == {("MAILBOX", "count"): 2}
+    assert accepted(account, 3) == 1
+
+
+def test_limits_of_earlier_releases_apply_unless_james_has_a_newer_one(james, beside):
+    earlier, replaced = james.new_user(), james.new_user()
+    for user in (earlier, replaced):
+        james.set_limit(f"#private&{user}", 1, component="mailbox")
+    james.set_limit(f"#private&{replaced}", 2)
+    server = beside().start()
+    assert [accepted(Account(server, user, PASSWORD), 3) for user in (earlier, replaced)] == [1, 2]
+    assert any("an earlier Posthouse release" in what for what in findings(server))
+    server.cli("check", "--repair", "--wait", "1", timeout=600)
+    assert [james.limits(user) for user in (earlier, replaced)] == [{("MAILBOX", "count"): 1}, {("MAILBOX", "count"): 2}]
+
+
+def test_old_limits_apply_only_if_written_after_the_migration(james, beside):
+    copied, newer = james.new_user(), james.new_user()
+    try:
+        for table, columns in OLD_LIMIT_TABLES.items():
+            james.run(f"CREATE TABLE .{table} ({columns})")
+        james.run("UPDATE .maxQuota USING TIMESTAMP 1000 SET maxMessageCount = 1 WHERE quotaRoot = %s", f"#private&{copied}")
+        james.run("UPDATE .maxQuota SET maxMessageCount = 1 WHERE quotaRoot = %s", f"#private&{newer}")
+        with beside().start() as server:
+            assert [accepted(Account(server, user, PASSWORD), 2) for user in (copied, newer)] == [2, 1]
+            listed = server.cli("quota", "list").stdout.decode()
+            assert newer in listed and copied not in listed
+    finally:
+        for table in OLD_LIMIT_TABLES:
+            james.run(f"DROP TABLE IF EXISTS .{table}")
+
+
+def test_no_message_of_james_is_replaced_with_an_increment(james, beside):
+    user = james.new_user()
+    james.increment = 5
+    theirs = [letter(number) for number in range(3)]
+    for message in theirs:
+        james.append(message)
+    with beside().start() as server:
+        assert accepted(Account(server, user, PASSWORD), 1) == 0
+        assert "uid.modseq.increment" in server.log_text()
+        assert any("up to 5 above their counters" in what for what in findings(server))
+    assert james.messages() == list(zip((6, 7, 8), theirs, strict=True))
+
+    server = beside(james_uid_increment=5).start()
+    assert not any("above their counters" in what for what in findings(server))
+    assert accepted(Account(server, user, PASSWORD), 2) == 2
+    james.append(letter(9))
+    assert [uid for uid, _ in james.messages()] == [6, 7, 8, 9, 10, 11]
+    assert Account(server, user, PASSWORD).count() == 6
+
+    first_mail = james.new_user()
+    Account(server, first_mail, PASSWORD).deliver(letter(1))
+    james.append(letter(2))
+    assert [uid for uid, _ in james.messages()] == [6, 7]
+
+
+def test_doctor_names_another_folder_delimiter(james, beside):
+    user = james.new_user()
+    assert not any("delimiter" in what for what in findings(beside()))
+    for name in ("Work", "Work/2026", "amazon.com"):
+        james.add_mailbox(user, name)
+    assert any('separate folders with "/" (james.mailbox.folder.delimiter)' in what for what in findings(beside()))
+
+
+def empty(james):
+    for row in james.run("SELECT table_name, count FROM system_views.local_write_latency WHERE keyspace_name = %s", james.keyspace):
+        if row.count > 0 and row.table_name not in KEPT_TABLES:
+            james.run(f"TRUNCATE .{row.table_name}")
+
+
+def test_store_migrate_copies_and_compares(james, beside, stack):
+    empty(james)
+    user = james.new_user()
+    james.add_mailbox(user, "Work")
+    for number in range(3):
+        james.append(letter(number))
+    james.put_script(user, "main", FILING)
+    james.put_script(f"removed@{DOMAIN}", "main", FILING)
+    james.set_limit(f"#private&{user}", 4)
+    james.set_limit(DOMAIN, 10**6, kind="size", scope="domain")
+    james.set_limit("GLOBAL", 1000, component="SIEVE", kind="size", scope="global")
+    james.run("INSERT INTO .rrt (user, domain, mapping) VALUES ('info', %s, %s)", DOMAIN, f"alias:{user}")
+    james.run("INSERT INTO .droplist (owner_scope, owner, denied_entity, denied_entity_type) VALUES ('GLOBAL', '', 'bad.example', 'DOMAIN')")
+    [listing] = james.run("SELECT JSON * FROM .messageIdTable WHERE mailboxId = %s AND uid = 2", james.mailbox)
+    james.run("DELETE FROM .messageIdTable WHERE mailboxId = %s AND uid = 2", james.mailbox)
+    source, target = beside(), store(stack, NO_WARNINGS | {"mailboxes": {"separator": "."}})
+
+    incomplete = source.cli("store", "migrate", "--to", target.config_path, check=False, timeout=600)
+    assert incomplete.returncode == 65 and b"The migration is not complete" in incomplete.stdout
+    assert f"the mailbox INBOX of {user}: imapUidTable has 3 messages, but the target has 2".encode() in incomplete.stderr
+    assert b"not copied: the rows in James's table droplist" in incomplete.stderr
+
+    james.run("INSERT INTO .messageIdTable JSON %s DEFAULT UNSET", listing[0])
+    result = migrate(source, target)
+    assert result["complete"] and sorted(result["tables_not_copied"]) == ["droplist", "quotalimit", "sieve"]
+    counts = {"scripts": 1, "quotas": 2, "rules": 1, "messages": 3}
+    assert result["compared"] == {kind: {"source": count, "target": count} for kind, count in counts.items()}
+    assert accepted(Account(target.start(), user, PASSWORD), 3) == 1
+    assert (messages_in(target, user, "INBOX"), messages_in(target, user, "Work")) == (3, 1)
