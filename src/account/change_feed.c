@@ -82,6 +82,7 @@ struct ph_change_feed {
     uint64_t wide_poll_at_us;
     uint64_t serial;
     bool has_failed;                  /* the last confirmation */
+    bool has_slow_write;              /* one was reported after the last confirmation began */
     PH_ARRAY(struct pending) pending; /* in the order of arrival */
 };
 
@@ -397,8 +398,9 @@ static void take(struct ph_change_feed *feed, const struct ph_annotation *row)
     change->name = ph_bytes_from(change->text, 2);
     change->is_set = pending.key[TEXT_AT - 1] == '+';
     ph_array_push(&feed->pending, pending);
-    if (pending.is_remote ||
-        (change->state == PH_ACCOUNT_WRITE && ph_bytes_eq(change->name, PH_BYTES(SLOW_WRITE)))) {
+    feed->has_slow_write |=
+        change->state == PH_ACCOUNT_WRITE && ph_bytes_eq(change->name, PH_BYTES(SLOW_WRITE));
+    if (pending.is_remote || feed->has_slow_write) {
         atomic_store(&feed->confirm_at_us, 0);
     }
 }
@@ -631,6 +633,7 @@ int ph_change_feed_confirm(struct ph_change_feed *feed, struct ph_error *err)
     const uint64_t time_us = now_us(feed);
     pthread_mutex_lock(feed->reader.lock);
     result = result == PH_OK ? resume_position(feed, &rows.arena, err) : result;
+    feed->has_slow_write = false;
     const uint64_t from_us = feed->position_us - SECONDS(LATE_SECONDS);
     const uint64_t repeat_until_us = feed->has_failed ? UINT64_MAX : time_us - SECONDS(REPEAT_SECONDS);
     pthread_mutex_unlock(feed->reader.lock);
@@ -645,7 +648,7 @@ int ph_change_feed_confirm(struct ph_change_feed *feed, struct ph_error *err)
     result = result == PH_OK ? catch_up(feed, &rows.arena, err) : result;
     result = result == PH_OK ? move_position(feed, time_us, &rows.arena, err) : result;
     feed->has_failed = result != PH_OK;
-    bool is_behind = result != PH_OK;
+    bool is_behind = result != PH_OK || feed->has_slow_write;
     for (size_t i = 0; i < feed->pending.count; i++) {
         is_behind = is_behind || feed->pending.items[i].is_remote;
     }

@@ -99,7 +99,6 @@ struct ph_db {
     unsigned request_timeout_ms;                                     /* cluster.h */
     bool lacks_sending_tables;                                       /* sending.h */
     unsigned james_tables;                                           /* james_tables.h */
-    uint64_t james_migrated_us;                                      /* james_tables.h */
     uint64_t james_increment;                                        /* james_tables.h */
     bool has_slash_separator;                                        /* separator.h */
     _Atomic(const char *) missing_tables[PH_DB_OPTIONAL_TABLES_MAX]; /* optional.h; NULL: added since */

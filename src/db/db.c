@@ -82,11 +82,6 @@ const struct ph_db_traits *ph_db_traits(const struct ph_db *db)
     return &db->engine->traits;
 }
 
-uint64_t ph_db_james_migrated_us(const struct ph_db *db)
-{
-    return db->james_migrated_us;
-}
-
 uint64_t ph_db_james_increment(const struct ph_db *db)
 {
     return db->james_increment;

@@ -111,6 +111,9 @@ def test_scripts_of_earlier_releases_still_run(james, beside):
         Account(server, user, PASSWORD).deliver(letter(1))
         assert messages_in(server, user, "INBOX") == 0
     assert server.cli("sieve", "get", earlier, "old").stdout == DISCARDING.encode()
+    james.put_script(earlier, "hidden", FILING)
+    server.user_remove(earlier)
+    assert not james.run("SELECT script_name FROM .sieve WHERE user_name = %s", earlier)
 
 
 def test_limits_apply_and_usage_is_counted_in_the_spelling_of_james(james, beside):
@@ -137,17 +140,21 @@ def test_limits_of_earlier_releases_apply_unless_james_has_a_newer_one(james, be
     assert [james.limits(user) for user in (earlier, replaced)] == [{("MAILBOX", "count"): 1}, {("MAILBOX", "count"): 2}]
 
 
-def test_old_limits_apply_only_if_written_after_the_migration(james, beside):
-    copied, newer = james.new_user(), james.new_user()
+def test_old_limits_apply_only_in_compatibility_mode(james, beside):
+    old, new = james.new_user(), james.new_user()
     try:
         for table, columns in OLD_LIMIT_TABLES.items():
             james.run(f"CREATE TABLE .{table} ({columns})")
-        james.run("UPDATE .maxQuota USING TIMESTAMP 1000 SET maxMessageCount = 1 WHERE quotaRoot = %s", f"#private&{copied}")
-        james.run("UPDATE .maxQuota SET maxMessageCount = 1 WHERE quotaRoot = %s", f"#private&{newer}")
-        with beside().start() as server:
-            assert [accepted(Account(server, user, PASSWORD), 2) for user in (copied, newer)] == [2, 1]
+        james.run("UPDATE .maxQuota SET maxMessageCount = 1 WHERE quotaRoot = %s", f"#private&{old}")
+        james.set_limit(f"#private&{new}", 2)
+        with beside(james_quota_compatibility=True).start() as server:
+            assert [accepted(Account(server, user, PASSWORD), 3) for user in (old, new)] == [1, 3]
             listed = server.cli("quota", "list").stdout.decode()
-            assert newer in listed and copied not in listed
+            assert old in listed and new not in listed
+        with beside().start() as server:
+            assert [accepted(Account(server, user, PASSWORD), 1) for user in (old, new)] == [1, 0]
+            server.cli("quota", "set", old, "--messages", "7")
+        assert james.run("SELECT maxMessageCount FROM .maxQuota WHERE quotaRoot = %s", f"#private&{old}")[0][0] == 7
     finally:
         for table in OLD_LIMIT_TABLES:
             james.run(f"DROP TABLE IF EXISTS .{table}")
@@ -177,6 +184,12 @@ def test_no_message_of_james_is_replaced_with_an_increment(james, beside):
     james.append(letter(2))
     assert [uid for uid, _ in james.messages()] == [6, 7]
 
+    try:
+        refused = beside().cli("serve", check=False, timeout=60)
+        assert refused.returncode != 0 and b"up to 5 above their counters: set cassandra.james_uid_increment" in refused.stderr
+    finally:
+        empty(james)
+
 
 def test_doctor_names_another_folder_delimiter(james, beside):
     user = james.new_user()
@@ -200,6 +213,8 @@ def test_store_migrate_copies_and_compares(james, beside, stack):
         james.append(letter(number))
     james.put_script(user, "main", FILING)
     james.put_script(f"removed@{DOMAIN}", "main", FILING)
+    james.put_script(f"from-ldap@{DOMAIN}", "main", FILING)
+    james.add_mailbox(f"from-ldap@{DOMAIN}", "INBOX")
     james.set_limit(f"#private&{user}", 4)
     james.set_limit(DOMAIN, 10**6, kind="size", scope="domain")
     james.set_limit("GLOBAL", 1000, component="SIEVE", kind="size", scope="global")
@@ -217,7 +232,7 @@ def test_store_migrate_copies_and_compares(james, beside, stack):
     james.run("INSERT INTO .messageIdTable JSON %s DEFAULT UNSET", listing[0])
     result = migrate(source, target)
     assert result["complete"] and sorted(result["tables_not_copied"]) == ["droplist", "quotalimit", "sieve"]
-    counts = {"scripts": 1, "quotas": 2, "rules": 1, "messages": 3}
+    counts = {"scripts": 2, "quotas": 2, "rules": 1, "messages": 3}
     assert result["compared"] == {kind: {"source": count, "target": count} for kind, count in counts.items()}
     assert accepted(Account(target.start(), user, PASSWORD), 3) == 1
     assert (messages_in(target, user, "INBOX"), messages_in(target, user, "Work")) == (3, 1)

@@ -225,6 +225,20 @@ def user_with_hidden_mail(server, session):
     return user, hidden
 
 
+def test_a_repair_keeps_an_inbox_that_has_lost_its_row_and_whose_name_was_removed_before(pair, session):
+    server = pair[0]
+    user, name = new_user(server), new_name()
+    server.user_remove(user)
+    server.user_add(user, PASSWORD)
+    assert offer(server, user) == 250
+    where = f"FROM {server.keyspace}.mailboxPathV3 WHERE namespace = '#private' AND user = %s AND mailboxName = 'INBOX'"
+    server.cli("user", "rename", user, name, "--no-alias")
+    inbox = session.execute(f"SELECT mailboxId {where}", [name]).one().mailboxid
+    session.execute(f"DELETE FROM {server.keyspace}.mailbox WHERE id = %s", [inbox])
+    server.cli("fix-pop3-inconsistencies", "--rate", "0", "--wait", "1", timeout=120)
+    assert session.execute(f"SELECT * FROM {server.keyspace}.pop3metadata WHERE mailboxId = %s", [inbox]).one()
+
+
 def test_hidden_mail_of_an_earlier_release_never_goes_to_the_next_holder(pair, session):
     server = pair[0]
     (removed, orphan), (renamed, _), name = user_with_hidden_mail(server, session), user_with_hidden_mail(server, session), new_name()

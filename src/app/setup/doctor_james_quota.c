@@ -33,13 +33,12 @@ static void check_limits(struct ph_doctor_james *james)
     const bool has_3_8_limits = has_rows(james, "maxquota", "quotaroot") ||
                                 has_rows(james, "domainmaxquota", "domain") ||
                                 has_rows(james, "defaultmaxquota2", "key");
-    if (is_3_9 && has_3_8_limits) {
+    if (is_3_9 && has_3_8_limits && !james->doctor->config->root->cassandra.james_quota_compatibility) {
         ph_doctor_advise(
             james->doctor,
-            "Once James 3.9 has migrated them, Posthouse sets limits only in quotaLimit, which James does not "
-            "read with quota.compatibility.mode.",
-            "if James has not migrated them yet, run its POST /cassandra/version/upgrade/latest; then "
-            "turn off quota.compatibility.mode",
+            "This keyspace has the quota tables of James 3.9, so Posthouse reads limits only from quotaLimit.",
+            "if James has not migrated them yet, run its POST /cassandra/version/upgrade/latest; while it has "
+            "quota.compatibility.mode, set cassandra.james_quota_compatibility",
             "the quota tables of James 3.8 still hold limits");
     }
     const struct ph_app_select limits = {.table = "quotalimit", .columns = "quotacomponent"};

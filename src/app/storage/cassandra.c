@@ -141,6 +141,7 @@ static int open_keyspace(const struct ph_config *config, const struct ph_cassand
         .prepares_when_used = is_brief,
         .clock = &ph_clock_system,
         .log = log,
+        .james_has_old_quotas = section->james_quota_compatibility,
         .james_increment = section->james_uid_increment,
     };
     char *password = NULL;

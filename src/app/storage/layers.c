@@ -49,6 +49,7 @@
 #include "migrate/store/migration.h"
 #include "migrate/store/standby.h"
 #include "queue/queue.h"
+#include "store/mailbox/counter.h"
 #include "task/check/history_last.h"
 
 char *ph_layers_path(const struct ph_config *config, const char *name)
@@ -363,6 +364,11 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
     if (opened != PH_OK) {
         return opened;
     }
+    const struct ph_config_cassandra *cassandra = &layers->config->root->cassandra;
+    if (!layers->is_brief && ph_db_traits(layers->db)->is_shared &&
+        cassandra->profile == PH_CONFIG_PROFILE_LWT) {
+        PH_TRY(ph_store_increment_check(layers->db, err));
+    }
     char *text_index = ph_layers_path(layers->config, "text-index.db");
     const struct ph_mailboxes_options options = {
         .db = layers->db,
@@ -402,7 +408,6 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
                  ? ph_defaults_configure(layers->mailboxes, folders->defaults, folders->defaults_count,
                                          ph_db_separator(layers->db), err)
                  : result;
-    const struct ph_config_cassandra *cassandra = &layers->config->root->cassandra;
     return result == PH_OK && !layers->is_brief
                ? ph_deleter_start(layers->mailboxes, cassandra->deletions_per_second,
                                   cassandra->deletion_backlog_max, err)

@@ -35,7 +35,8 @@ struct ph_cassandra_options {
     bool leaves_schema;     /* the schema is not looked at */
     const struct ph_clock *clock;
     const struct ph_log *log;
-    unsigned james_increment; /* db/james_tables.h */
+    bool james_has_old_quotas; /* its quota.compatibility.mode */
+    unsigned james_increment;  /* db/james_tables.h */
 };
 
 /* Fails after the connect timeout where no node of the local datacenter answers (PH_EUNAVAILABLE): whoever starts the

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "db/cassandra/james_tables.h"
 
-#include <endian.h>
 #include <stdio.h>
 
 #include "base/local.h"
@@ -57,39 +56,8 @@ static int read_property_columns(struct ph_cql_session *session, const char *key
     return PH_OK;
 }
 
-/* James adds a row for each schema version that it reaches. Its key is a TimeUUID. */
-static int read_migration_time(struct ph_cql_session *session, const char *keyspace, uint64_t *out_us,
-                               struct ph_error *err)
-{
-    enum { VERSION_WITH_LIMITS = 14 };
-    char text[120];
-    char error[PH_CQL_ERROR_MAX];
-    struct ph_cql_result *rows = NULL;
-    snprintf(text, sizeof text, "SELECT key, value FROM %s.schemaversion", keyspace);
-    enum ph_cql_status status = ph_cql_run(session, text, &rows, error);
-    if (status != PH_CQL_OK) {
-        return ph_cassandra_fail(err, status, false, "schemaversion", error);
-    }
-    for (size_t row = 0; row < ph_cql_result_row_count(rows); row++) {
-        struct ph_bytes key = {0};
-        struct ph_bytes value = {0};
-        struct ph_uuid id;
-        uint32_t version = 0;
-        if (ph_cql_result_cell(rows, row, 0, &key.ptr, &key.len) && key.len == sizeof id.b &&
-            ph_cql_result_cell(rows, row, 1, &value.ptr, &value.len) && value.len == sizeof version) {
-            memcpy(id.b, key.ptr, sizeof id.b);
-            memcpy(&version, value.ptr, sizeof version);
-        }
-        if (be32toh(version) >= VERSION_WITH_LIMITS) {
-            *out_us = *out_us == 0 || ph_uuid_unix_us(&id) < *out_us ? ph_uuid_unix_us(&id) : *out_us;
-        }
-    }
-    ph_cql_result_free(rows);
-    return PH_OK;
-}
-
 int ph_cassandra_james_tables_read(struct ph_cql_session *session, const char *keyspace, unsigned *out_groups,
-                                   uint64_t *out_migrated_us, struct ph_error *err)
+                                   struct ph_error *err)
 {
     char text[160];
     char error[PH_CQL_ERROR_MAX];
@@ -106,13 +74,8 @@ int ph_cassandra_james_tables_read(struct ph_cql_session *session, const char *k
         all |= tables[i].group;
         incomplete |= is_listed(names, tables[i].name) ? 0 : tables[i].group;
     }
-    const bool has_versions = is_listed(names, "schemaversion");
     ph_cql_result_free(names);
     *out_groups = all & ~incomplete;
-    *out_migrated_us = 0;
-    if (has_versions && (*out_groups & PH_JAMES_USAGE_3_9) != 0) {
-        PH_TRY(read_migration_time(session, keyspace, out_migrated_us, err));
-    }
     return read_property_columns(session, keyspace, out_groups, err);
 }
 

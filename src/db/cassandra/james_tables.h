@@ -7,9 +7,9 @@
 
 #include "db/cassandra/keyspace.h"
 
-/* Reads which groups of tables KEYSPACE has, and the result of ph_db_james_migrated_us. Blocks. */
+/* Reads which groups of tables KEYSPACE has. Blocks. */
 int ph_cassandra_james_tables_read(struct ph_cql_session *session, const char *keyspace, unsigned *out_groups,
-                                   uint64_t *out_migrated_us, struct ph_error *err) PH_MUST_USE;
+                                   struct ph_error *err) PH_MUST_USE;
 /* Returns the group of the table that the CQL TEXT uses, or 0 if that table is not optional. */
 unsigned ph_cassandra_james_tables_of(const char *text);
 

@@ -12,6 +12,7 @@
 #include "db/cassandra/schema.h"
 #include "db/cassandra/upgrade_watch.h"
 #include "db/evidence.h"
+#include "db/james_tables.h"
 #include "db/optional.h"
 
 static void set_companion(struct ph_db *db, const struct ph_db_companion *companion)
@@ -250,8 +251,15 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     result = result == PH_OK ? ph_replication_watch_poll(&engine->replication, &unsafe_us, err) : result;
     if (result == PH_OK && engine->keyspace.is_shared) {
         engine->db.james_increment = options->james_increment;
-        result = ph_cassandra_james_tables_read(session, engine->keyspace.name, &engine->db.james_tables,
-                                                &engine->db.james_migrated_us, err);
+        result =
+            ph_cassandra_james_tables_read(session, engine->keyspace.name, &engine->db.james_tables, err);
+        const bool has_old = ph_db_has_james_tables(&engine->db, PH_JAMES_LIMITS_3_8);
+        if (ph_db_has_james_tables(&engine->db, PH_JAMES_USAGE_3_9) &&
+            !(has_old && options->james_has_old_quotas)) {
+            engine->db.james_tables |= PH_JAMES_READS_LIMITS_3_9;
+        } else if (has_old) {
+            engine->db.james_tables |= PH_JAMES_READS_LIMITS_3_8;
+        }
     }
     engine->db.engine = functions_of(&engine->keyspace);
     ph_cassandra_prepared_init(&engine->prepared, &engine->db, session, &engine->keyspace);

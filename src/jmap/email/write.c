@@ -11,6 +11,7 @@
 #include "mailbox/acl/rights.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/message/flag_words.h"
+#include "mailbox/message/unfinished.h"
 
 static int refuse_keywords(struct ph_jmap_refusal *refusal, int result)
 {
@@ -423,6 +424,21 @@ static int leave_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_chang
     return result;
 }
 
+static void complete_removals(struct ph_jmap_call *call, const struct ph_jmap_change *change,
+                              const struct ph_email *emails, size_t count)
+{
+    for (size_t from = 0; from < change->removed_count; from++) {
+        struct ph_news_item *items = ph_arena_alloc(&call->arena, (count + 1) * sizeof *items);
+        struct ph_unfinished write = {change->removed[from]->id, items};
+        for (size_t i = 0; i < count; i++) {
+            if (!is_in(&emails[i], change->removed[from])) {
+                items[write.count++] = (struct ph_news_item){emails[i].id};
+            }
+        }
+        ph_unfinished_complete_removal(call->request->jmap->mailboxes, &write);
+    }
+}
+
 static int change_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_change *change,
                             const struct ph_email *emails, size_t count,
                             const struct ph_jmap_folders *folders, struct ph_uuid *ids)
@@ -430,6 +446,7 @@ static int change_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_chan
     struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
     const struct ph_access *access = &call->request->access;
     int result = PH_OK;
+    complete_removals(call, change, emails, count);
     for (size_t from = 0; from < folders->count; from++) {
         bool has_some = pick(emails, count, &folders->mailboxes[from], NULL, NULL, ids) > 0;
         for (size_t to = 0; has_some && result == PH_OK && to < change->added_count; to++) {

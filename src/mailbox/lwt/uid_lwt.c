@@ -76,17 +76,13 @@ static void attempted(struct ph_plan *plan, int result, void *ctx)
 static int check_counter(struct lwt_uids *uids, const struct ph_uuid *mailbox, uint64_t counter,
                          struct ph_error *err)
 {
-    uint64_t highest = 0;
-    bool exists;
-    PH_TRY(ph_store_uid_above(uids->db, mailbox, counter, &highest, err));
-    if (highest != 0) { /* another server may just have advanced it */
-        PH_TRY(ph_store_counter_get(uids->db, PH_COUNTER_UID, mailbox, &counter, &exists, err));
-    }
-    return highest <= counter ? PH_OK
-                              : ph_fail(err, PH_EUNAVAILABLE,
-                                        "the mailbox has a UID %llu above its counter: set "
-                                        "cassandra.james_uid_increment to James's uid.modseq.increment",
-                                        (unsigned long long)(highest - counter));
+    uint64_t excess = 0;
+    PH_TRY(ph_store_uid_excess(uids->db, mailbox, counter, &excess, err));
+    return excess == 0 ? PH_OK
+                       : ph_fail(err, PH_EUNAVAILABLE,
+                                 "the mailbox has a UID %llu above its counter: set "
+                                 "cassandra.james_uid_increment to James's uid.modseq.increment",
+                                 (unsigned long long)excess);
 }
 
 static int read_counters(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct aim *aims,

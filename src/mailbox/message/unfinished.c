@@ -50,6 +50,13 @@ void ph_unfinished_settle(struct ph_mailboxes *mailboxes, const struct ph_unfini
     }
 }
 
+void ph_unfinished_complete_removal(struct ph_mailboxes *mailboxes, struct ph_unfinished *write)
+{
+    if (write->count > 0 && ph_db_may_lag(mailboxes->db)) {
+        (void)mailboxes->backend->settle_write(mailboxes, write, true, &(struct ph_error){0});
+    }
+}
+
 struct watch {
     struct ph_plan_hook hook;
     struct ph_mailboxes *mailboxes;

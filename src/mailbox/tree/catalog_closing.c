@@ -167,9 +167,15 @@ static int is_ownerless(struct ph_mailboxes *mailboxes, struct ph_bytes user, co
     }
     row.id = *id;
     const bool was_everywhere = ph_db_set_everywhere(true);
-    const int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &row, err);
+    int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &row, err);
+    if (result == PH_ENOTFOUND) { /* a living account may have lost that row */
+        struct ph_catalog_owner owner;
+        row.user = user;
+        result = ph_catalog_find_owner(mailboxes, &row, 0, &arena, &owner, err);
+        result = result == PH_OK && (!owner.is_listed || owner.is_closed || owner.user.len == 0) ? 1 : result;
+    }
     (void)ph_db_set_everywhere(was_everywhere);
-    return result == PH_ENOTFOUND ? 1 : result;
+    return result;
 }
 
 static struct ph_bytes removal_key(const struct ph_uuid *id, struct ph_arena *arena)

@@ -414,6 +414,12 @@ int ph_scripts_remove_user(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     int result = begin_change(&change, mailboxes, NULL, user, err);
     if (result == PH_ECORRUPT || (result == PH_OK && change.list.count > 0)) {
         change.catalog.layout->remove_all(&change.catalog);
+        if (change.catalog.layout != mailboxes->scripts->layout) { /* those that ours have hidden */
+            struct ph_script_catalog hidden = {mailboxes, user, &change.arena};
+            ph_plan_init(&hidden.plan, &change.arena);
+            mailboxes->scripts->layout->remove_all(&hidden);
+            ph_plan_join(&change.catalog.plan, &hidden.plan);
+        }
         result = PH_OK;
     }
     return end_change(&change, result, err);

@@ -130,20 +130,18 @@ static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct p
     return read_text(catalog, PH_STMT_SCRIPT_JAMES_GET, params, 2, out_content, err);
 }
 
-/* Leaves *BYTES unchanged if there is no row, or James 3.9 has copied it. */
+/* Leaves *BYTES unchanged if there is no row. */
 static int read_quota(struct ph_db *db, ph_stmt_id stmt, struct ph_bytes key, uint64_t *bytes,
                       struct ph_error *err)
 {
     struct ph_rows *rows;
     int64_t value;
-    int64_t written_us;
     int result = ph_db_query(db, &rows, err, stmt, ph_text(key));
     if (result != PH_OK) {
         return result;
     }
     result = ph_rows_next(rows, err);
-    if (result == 1 && ph_row_i64(rows, 0, &value) && ph_row_i64(rows, 1, &written_us) &&
-        written_us > (int64_t)ph_db_james_migrated_us(db)) {
+    if (result == 1 && ph_row_i64(rows, 0, &value)) {
         *bytes = value < 0 ? UINT64_MAX : (uint64_t)value;
     }
     ph_rows_end(&rows);
@@ -154,14 +152,15 @@ static int quota(struct ph_script_catalog *catalog, uint64_t *out_bytes, struct 
 {
     struct ph_db *db = catalog->mailboxes->db;
     *out_bytes = UINT64_MAX;
-    const bool has_old = ph_db_has_james_tables(db, PH_JAMES_SIEVE_QUOTA_3_8);
-    const bool has_new = ph_db_has_james_tables(db, PH_JAMES_USAGE_3_9);
-    PH_TRY(has_new ? ph_store_james_sieve_limit(db, PH_BYTES(""), out_bytes, err) : PH_OK);
-    PH_TRY(has_old ? read_quota(db, PH_STMT_SCRIPT_JAMES_DEFAULT_QUOTA_GET, PH_BYTES("cluster_quota"),
-                                out_bytes, err)
-                   : PH_OK);
-    PH_TRY(has_new ? ph_store_james_sieve_limit(db, catalog->user, out_bytes, err) : PH_OK);
-    return has_old ? read_quota(db, PH_STMT_SCRIPT_JAMES_QUOTA_GET, catalog->user, out_bytes, err) : PH_OK;
+    if (ph_db_has_james_tables(db, PH_JAMES_READS_LIMITS_3_9)) {
+        PH_TRY(ph_store_james_sieve_limit(db, PH_BYTES(""), out_bytes, err));
+        return ph_store_james_sieve_limit(db, catalog->user, out_bytes, err);
+    }
+    if (!ph_db_has_james_tables(db, PH_JAMES_SIEVE_QUOTA_3_8)) {
+        return PH_OK;
+    }
+    PH_TRY(read_quota(db, PH_STMT_SCRIPT_JAMES_DEFAULT_QUOTA_GET, PH_BYTES("cluster_quota"), out_bytes, err));
+    return read_quota(db, PH_STMT_SCRIPT_JAMES_QUOTA_GET, catalog->user, out_bytes, err);
 }
 
 /* ---- Writing: a script is written before it is activated, and removed afterwards ---- */

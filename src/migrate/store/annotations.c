@@ -13,12 +13,14 @@
 #include "mailbox/user/vacation.h"
 #include "migrate/store/migration-private.h"
 #include "store/account/user.h"
+#include "store/mailbox/path.h"
 
 enum { MARK_SECONDS_MAX = 2 * 366 * 86400, MARK_MARGIN_SECONDS = 86400 };
 
 struct annotations {
     const struct ph_table_reading *reading;
     PH_ARRAY(struct ph_uuid) ignored; /* ids whose stored rows are left out */
+    struct ph_buf last_owner;
 };
 
 /* Reports whether ROW is a mark (store/mailbox/annotation.h). */
@@ -83,15 +85,38 @@ static int convert_scripts(struct annotations *a, struct ph_bytes user, struct p
     return result;
 }
 
+static int convert_user(struct annotations *a, struct ph_bytes user)
+{
+    const struct ph_db *db = a->reading->store->db;
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_db_has_james_tables(db, PH_JAMES_VACATION) ? convert_vacation(a, user, &arena) : PH_OK);
+    return ph_db_has_james_tables(db, PH_JAMES_SIEVE) ? convert_scripts(a, user, &arena) : PH_OK;
+}
+
+/* A user from LDAP has mailboxes, but no row. The names of one user come together. */
+static int convert_owner(const struct ph_mailbox_row *row, int64_t token, void *ctx, struct ph_error *err)
+{
+    struct annotations *a = ctx;
+    (void)token;
+    if (row->user.len == 0 || ph_bytes_eq(row->user, ph_buf_view(&a->last_owner))) {
+        return PH_OK;
+    }
+    ph_buf_clear(&a->last_owner);
+    ph_buf_bytes(&a->last_owner, row->user);
+    const int result = ph_store_user_check(a->reading->store->db, row->user, err);
+    return result == PH_ENOTFOUND ? convert_user(a, row->user) : result;
+}
+
 static int convert_users(struct annotations *a)
 {
     struct ph_db *db = a->reading->store->db;
-    const bool has_vacation = ph_db_has_james_tables(db, PH_JAMES_VACATION);
-    const bool has_scripts = ph_db_has_james_tables(db, PH_JAMES_SIEVE);
-    struct ph_store_names page = {.count = has_vacation || has_scripts ? PH_STORE_PAGE_ROWS : 0};
+    struct ph_store_names page = {.count = PH_STORE_PAGE_ROWS};
     PH_LOCAL_BUF(after, SIZE_MAX);
     PH_LOCAL_ARENA(arena);
-    if (has_vacation) {
+    if (!ph_db_has_james_tables(db, PH_JAMES_VACATION | PH_JAMES_SIEVE)) {
+        return PH_OK;
+    }
+    if (ph_db_has_james_tables(db, PH_JAMES_VACATION)) {
         ph_array_push(&a->ignored, ph_record_rows_id(PH_RECORD_VACATION_INDEX, PH_BYTES("")));
     }
     while (page.count == PH_STORE_PAGE_ROWS) {
@@ -99,13 +124,12 @@ static int convert_users(struct annotations *a)
         PH_TRY(ph_store_user_page(db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena, &page,
                                   a->reading->err));
         for (size_t i = 0; i < page.count; i++) {
-            PH_TRY(has_vacation ? convert_vacation(a, page.list[i], &arena) : PH_OK);
-            PH_TRY(has_scripts ? convert_scripts(a, page.list[i], &arena) : PH_OK);
+            PH_TRY(convert_user(a, page.list[i]));
             ph_buf_clear(&after);
             ph_buf_bytes(&after, page.list[i]);
         }
     }
-    return PH_OK;
+    return ph_store_mailbox_walk_names(db, convert_owner, a, a->reading->err);
 }
 
 /* ---- The table ---- */
@@ -124,7 +148,7 @@ static bool keep_row(const void *ctx, struct ph_value *row, struct ph_arena *are
 
 int ph_annotations_read(const struct ph_table *table, const struct ph_table_reading *reading)
 {
-    struct annotations a = {.reading = reading};
+    struct annotations a = {.reading = reading, .last_owner = PH_BUF(SIZE_MAX)};
     /* The feed through which the nodes of one keyspace learn of changed account states. */
     ph_array_push(&a.ignored, ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES("")));
     for (unsigned shard = 0; shard < ph_record_kind(PH_RECORD_FEED)->partition.shards; shard++) {
@@ -134,6 +158,7 @@ int ph_annotations_read(const struct ph_table *table, const struct ph_table_read
     qsort(a.ignored.items, a.ignored.count, sizeof(struct ph_uuid), ph_compare_ids);
     result = result == PH_OK ? ph_table_scan(table, reading, keep_row, &a) : result;
     ph_array_fini(&a.ignored);
+    ph_buf_fini(&a.last_owner);
     return result;
 }
 

@@ -33,7 +33,7 @@ bool ph_store_james_limits_apply(const struct ph_db *db)
 
 static size_t reads_per_name(const struct ph_db *db)
 {
-    return ph_db_has_james_tables(db, PH_JAMES_LIMITS_3_8) ? READS_PER_NAME_MAX : 1;
+    return ph_db_has_james_tables(db, PH_JAMES_READS_LIMITS_3_8) ? READS_PER_NAME_MAX : 1;
 }
 
 static struct ph_bytes key_of(struct ph_arena *arena, enum ph_quota_scope scope, struct ph_bytes name)
@@ -61,20 +61,19 @@ static void merge(struct merged *merged, unsigned type, const struct ph_rows *ro
 static void take_james_row(struct merged *merged, const struct ph_rows *rows)
 {
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
-        int64_t written_us = 0;
-        if (ph_row_i64(rows, COLUMN_WRITTEN + type, &written_us) &&
-            written_us > (int64_t)ph_db_james_migrated_us(merged->db)) {
+        int64_t value = 0;
+        if (ph_row_i64(rows, COLUMN_MAX + type, &value)) {
             merge(merged, type, rows, COLUMN_MAX + type, COLUMN_WRITTEN + type);
             merged->is_in_james = true;
         }
     }
 }
 
-/* Reports whether the row of QUOTA_LIMIT_GET_DATED is for COMPONENT, in any case, and TYPE. */
+/* Reports whether the row of QUOTA_LIMIT_GET_DATED is for COMPONENT and TYPE. */
 static bool is_limit_of(const struct ph_rows *rows, const char *component, enum ph_quota_type type)
 {
     struct ph_bytes words[2] = {0};
-    return ph_row_bytes(rows, 3, &words[0]) && ph_bytes_ieq(words[0], ph_bytes_str(component)) &&
+    return ph_row_bytes(rows, 3, &words[0]) && ph_bytes_eq(words[0], ph_bytes_str(component)) &&
            ph_row_bytes(rows, 0, &words[1]) && ph_bytes_eq(words[1], ph_bytes_str(ph_quota_type_word(type)));
 }
 
@@ -86,10 +85,14 @@ static int take_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
     while ((result = ph_rows_next(rows, err)) == 1) {
         if (index % reads_per_name(all->db) == 1) {
             take_james_row(merged, rows);
-        } else if (is_limit_of(rows, "mailbox", PH_QUOTA_MESSAGES)) {
-            merge(merged, PH_QUOTA_MESSAGES, rows, 1, 2);
-        } else if (is_limit_of(rows, "mailbox", PH_QUOTA_OCTETS)) {
-            merge(merged, PH_QUOTA_OCTETS, rows, 1, 2);
+            continue;
+        }
+        for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
+            if (is_limit_of(rows, "mailbox", type) ||
+                (ph_db_has_james_tables(all->db, PH_JAMES_READS_LIMITS_3_9) &&
+                 is_limit_of(rows, "MAILBOX", type))) {
+                merge(merged, type, rows, 1, 2);
+            }
         }
     }
     return result;
@@ -249,11 +252,10 @@ void ph_store_limit_set(const struct ph_db *db, struct ph_plan *plan, enum ph_qu
     const struct ph_value value =
         max == NULL ? ph_null() : ph_i64(*max == PH_QUOTA_UNLIMITED ? -1 : (int64_t)*max);
     if (ph_db_has_james_tables(db, PH_JAMES_LIMITS_3_8)) {
-        /* After the migration, a copy there would outlast James's removal of the limit. */
         ph_plan_add(plan, PH_STAGE_TRUTH, statements[scope].set, ph_text(key_of(plan->arena, scope, name)),
-                    ph_bool(type == PH_QUOTA_MESSAGES), ph_db_james_migrated_us(db) == 0 ? value : ph_null());
+                    ph_bool(type == PH_QUOTA_MESSAGES), value);
     }
-    if (ph_db_has_james_tables(db, PH_JAMES_USAGE_3_9)) {
+    if (ph_db_has_james_tables(db, PH_JAMES_READS_LIMITS_3_9)) {
         const struct ph_value params[] = {ph_text_str(ph_quota_scope_word(scope)),
                                           ph_text(ph_quota_identifier(plan->arena, scope, name)),
                                           ph_text_str(ph_quota_type_word(type)), value};

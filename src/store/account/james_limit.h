@@ -3,8 +3,8 @@
  * The quota limits of Apache James. 3.8 has them in maxQuota, domainMaxQuota and defaultMaxQuota2, and 3.9 in quotaLimit, with the
  * component MAILBOX. Earlier releases of Posthouse wrote the component `mailbox` even there; setting a limit removes that row.
  *
- * Of these three places, the newest write applies. James 3.9 copies the old tables and leaves them in place, so what they got before
- * that is ignored. What they get later comes from a James with quota.compatibility.mode.
+ * Posthouse reads the place that James reads, and that row; the newer write applies. It writes the tables of 3.8 whenever they exist,
+ * because James 3.9 copies them when it migrates.
  */
 #ifndef PH_STORE_JAMES_LIMIT_H
 #define PH_STORE_JAMES_LIMIT_H

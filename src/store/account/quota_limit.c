@@ -118,7 +118,7 @@ static int has_rows(struct ph_db *db, ph_stmt_id stmt, bool *out_any, struct ph_
 int ph_store_quota_limits_any(struct ph_db *db, bool *out_any, struct ph_error *err)
 {
     int result = has_rows(db, PH_STMT_QUOTA_LIMIT_ANY, out_any, err);
-    return result == PH_OK && !*out_any && ph_db_has_james_tables(db, PH_JAMES_LIMITS_3_8)
+    return result == PH_OK && !*out_any && ph_db_has_james_tables(db, PH_JAMES_READS_LIMITS_3_8)
                ? has_rows(db, PH_STMT_QUOTA_JAMES_ANY, out_any, err)
                : result;
 }

@@ -93,13 +93,13 @@ int ph_store_change_log_range(struct ph_db *db, const struct ph_uuid *account, u
 
 static int find_incomplete(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
-    enum { FLAG_DRAFT_COLUMN = 10 }; /* every complete row has it */
+    enum { FLAG_RECENT_COLUMN = 12 }; /* every complete row has it */
     bool *has_incomplete = ctx;
-    bool is_draft = false;
+    bool is_recent = false;
     int result = 0;
     (void)index;
     while ((result = ph_rows_next(rows, err)) == 1) {
-        if (has_incomplete != NULL && !ph_row_bool(rows, FLAG_DRAFT_COLUMN, &is_draft)) {
+        if (has_incomplete != NULL && !ph_row_bool(rows, FLAG_RECENT_COLUMN, &is_recent)) {
             *has_incomplete = true;
         }
     }

@@ -4,6 +4,8 @@
 #include "base/local.h"
 #include "db/james_tables.h"
 #include "db/statement_ids.h"
+#include "store/cluster/walk.h"
+#include "store/mailbox/path.h"
 
 static const struct {
     ph_stmt_id get;
@@ -39,8 +41,8 @@ int ph_store_counter_get(struct ph_db *db, enum ph_counter counter, const struct
     return result;
 }
 
-int ph_store_uid_above(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t uid, uint64_t *out_highest,
-                       struct ph_error *err)
+static int read_uid_above(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t uid,
+                          uint64_t *out_highest, struct ph_error *err)
 {
     PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     int64_t highest = 0;
@@ -49,6 +51,55 @@ int ph_store_uid_above(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t
     const int result = ph_rows_next(rows, err);
     *out_highest = result == 1 && ph_row_i64(rows, 0, &highest) ? (uint64_t)highest : 0;
     return result < 0 ? result : PH_OK;
+}
+
+int ph_store_uid_excess(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t counter,
+                        uint64_t *out_excess, struct ph_error *err)
+{
+    uint64_t highest = 0;
+    bool exists;
+    *out_excess = 0;
+    PH_TRY(read_uid_above(db, mailbox, counter, &highest, err));
+    if (highest != 0) { /* another server may just have advanced it */
+        PH_TRY(ph_store_counter_get(db, PH_COUNTER_UID, mailbox, &counter, &exists, err));
+    }
+    *out_excess = highest > counter ? highest - counter : 0;
+    return PH_OK;
+}
+
+struct sample {
+    struct ph_db *db;
+    unsigned mailboxes;
+    unsigned too_low;
+    uint64_t excess; /* the largest */
+};
+
+static int take_sample(const struct ph_mailbox_row *row, int64_t token, void *ctx, struct ph_error *err)
+{
+    enum { MAILBOXES_MAX = 100 };
+    struct sample *sample = ctx;
+    uint64_t counter = 0;
+    uint64_t excess = 0;
+    bool exists;
+    (void)token;
+    PH_TRY(ph_store_counter_get(sample->db, PH_COUNTER_UID, &row->id, &counter, &exists, err));
+    PH_TRY(ph_store_uid_excess(sample->db, &row->id, counter, &excess, err));
+    sample->too_low += excess > 0 ? 1 : 0;
+    sample->excess = excess > sample->excess ? excess : sample->excess;
+    return ++sample->mailboxes == MAILBOXES_MAX ? 1 : PH_OK;
+}
+
+int ph_store_increment_check(struct ph_db *db, struct ph_error *err)
+{
+    struct sample sample = {db};
+    (void)!ph_store_mailbox_walk(db, PH_WALK_START, take_sample, &sample, &(struct ph_error){0});
+    return sample.too_low < 2 /* one damaged counter must not stop all mail */
+               ? PH_OK
+               : ph_fail(
+                     err, PH_EINVALID,
+                     "James's UIDs are up to %llu above their counters: set cassandra.james_uid_increment "
+                     "to its uid.modseq.increment",
+                     (unsigned long long)sample.excess + ph_db_james_increment(db));
 }
 
 int ph_store_counters_get(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_uid,

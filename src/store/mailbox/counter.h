@@ -13,9 +13,11 @@ enum ph_counter { PH_COUNTER_UID, PH_COUNTER_MODSEQ };
 /* Of one; false in *OUT_EXISTS, and 0, for a mailbox that has none. */
 int ph_store_counter_get(struct ph_db *db, enum ph_counter counter, const struct ph_uuid *mailbox,
                          uint64_t *out_number, bool *out_exists, struct ph_error *err) PH_MUST_USE;
-/* Reads the highest UID above UID that MAILBOX lists, or 0. Only in a keyspace shared with James. */
-int ph_store_uid_above(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t uid, uint64_t *out_highest,
-                       struct ph_error *err) PH_MUST_USE;
+/* These two are for a keyspace shared with James. Reads how far the highest UID of MAILBOX is above its COUNTER, or 0. */
+int ph_store_uid_excess(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t counter,
+                        uint64_t *out_excess, struct ph_error *err) PH_MUST_USE;
+/* Fails if a sample of the mailboxes shows that the configured increment is too low. A sample that cannot be read is no failure. */
+int ph_store_increment_check(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 /* Compare and set: the plan fails with PH_ECONFLICT where the number is not FROM any more (0: where there is one). */
 void ph_store_counter_advance(const struct ph_db *db, struct ph_plan *plan, enum ph_counter counter,
                               const struct ph_uuid *mailbox, uint64_t from, uint64_t to);

@@ -188,22 +188,6 @@ static unsigned count_placings(const struct life *life, const struct sim_event *
     return count;
 }
 
-/* A JMAP move sets the message's mailboxes. It writes nothing if those of an earlier move have already arrived, and the listing
- * then changes with the rest of that move. */
-static bool may_repeat_move(const struct life *life, const struct sim_event *move,
-                            const struct sim_event *listing)
-{
-    const struct sim_event *event;
-    for (size_t at = 0;
-         move->is_move && sim_uses(move, "jmap") && (event = next_change(life, listing, &at)) != NULL;) {
-        if (event != move && event->is_move && event->start <= move->end &&
-            strcmp(event->folder, move->folder) == 0 && !sim_is_visible(event, listing, listing->start)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Two removals have taken different copies if the second has seen the first. */
 static void judge_copies(const struct life *life, const struct sim_event *listing, unsigned shown)
 {
@@ -213,7 +197,7 @@ static void judge_copies(const struct life *life, const struct sim_event *listin
     for (size_t at = 0; allowed > 0 && (event = next_change(life, listing, &at)) != NULL;) {
         if ((event->kind == SIM_DELETION || event->is_move) && is_certain(life, event) &&
             strcmp(event->folder, listing->folder) == 0 && sim_is_visible(event, listing, listing->start) &&
-            !may_repeat_move(life, event, listing) && (removal == NULL || precedes(removal, event))) {
+            (removal == NULL || precedes(removal, event))) {
             removal = event;
             allowed--;
         }

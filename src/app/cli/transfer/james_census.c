@@ -14,6 +14,7 @@
 #include "store/account/mapping.h"
 #include "store/account/quota_limit.h"
 #include "store/account/user.h"
+#include "store/cluster/walk.h"
 #include "store/mailbox/path.h"
 #include "store/message/view.h"
 
@@ -30,6 +31,7 @@ struct tally {
 struct census {
     struct ph_cli_pass *pass;
     struct ph_app_reader *reader;
+    struct ph_db *source;
     struct ph_migration_store target;
     struct ph_arena arena; /* of one row */
     struct tally scripts, quotas, rules, messages;
@@ -106,7 +108,19 @@ static bool take_script(json_t *row, void *ctx)
     const int result = ph_scripts_get(c->target.mailboxes, &access, access.user, ph_bytes_str(name),
                                       &c->arena, &content, c->err);
     c->result = result == PH_ENOTFOUND ? PH_OK : result;
-    count(c, &c->scripts, result == PH_OK, ph_arena_printf(&c->arena, "the script %s of %s", name, user));
+    const bool is_same =
+        result == PH_OK && ph_bytes_eq(content, ph_bytes_str(ph_json_text_or_empty(row, "script_content")));
+    count(c, &c->scripts, is_same, ph_arena_printf(&c->arena, "the script %s of %s", name, user));
+    return c->result == PH_OK;
+}
+
+static bool take_vacation(json_t *row, void *ctx)
+{
+    struct census *c = ctx;
+    if (json_is_true(json_object_get(row, "is_enabled")) &&
+        !has_user(c, ph_bytes_str(ph_json_text_or_empty(row, "account_id")))) {
+        c->ownerless++;
+    }
     return c->result == PH_OK;
 }
 
@@ -170,7 +184,9 @@ static bool take_limit(json_t *row, void *ctx)
     if (json_is_null(json_object_get(row, "quotalimit"))) {
         return true;
     }
-    if (strcasecmp(ph_json_text_or_empty(row, "quotacomponent"), "mailbox") == 0) {
+    const char *component = ph_json_text_or_empty(row, "quotacomponent");
+    if (strcmp(component, "mailbox") == 0 ||
+        (strcmp(component, "MAILBOX") == 0 && ph_db_has_james_tables(c->source, PH_JAMES_READS_LIMITS_3_9))) {
         count_limit(c, ph_json_text_or_empty(row, "quotascope"), ph_json_text_or_empty(row, "identifier"),
                     ph_json_text_or_empty(row, "quotatype"));
     } else {
@@ -179,16 +195,20 @@ static bool take_limit(json_t *row, void *ctx)
     return true;
 }
 
-/* Its members are named after the scope, and after the types, whose values are write times. */
+/* Its members are named after the scope, and after the types. */
 static bool take_old_limits(json_t *row, void *ctx)
 {
     static const char *const types[] = {"count", "size"};
     struct census *c = ctx;
     const char *scope = json_object_iter_key(json_object_iter(row));
-    const uint64_t migrated_us = ph_db_james_migrated_us(ph_channel_admin(c->pass->source)->db);
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
-        if (json_integer_value(json_object_get(row, types[i])) > (json_int_t)migrated_us) {
+        if (!json_is_integer(json_object_get(row, types[i]))) {
+            continue;
+        }
+        if (ph_db_has_james_tables(c->source, PH_JAMES_READS_LIMITS_3_8)) {
             count_limit(c, scope, ph_json_text_or_empty(row, scope), types[i]);
+        } else {
+            c->ownerless++;
         }
     }
     return true;
@@ -196,30 +216,38 @@ static bool take_old_limits(json_t *row, void *ctx)
 
 static int compare_quotas(struct census *c)
 {
-#define TIMES(count, size) ", writetime(" count ") AS count, writetime(" size ") AS size"
+    static const char *const old[][2] = {
+        {"maxquota", "quotaroot AS user, maxmessagecount AS count, maxstorage AS size"},
+        {"domainmaxquota", "domain, maxmessagecount AS count, maxstorage AS size"},
+        {"defaultmaxquota2", "key AS global, message AS count, storage AS size"}};
     PH_TRY(ph_store_quota_limits_list(c->target.db, take_target_limit, c, c->err));
-    PH_TRY(scan(c, "maxquota", "quotaroot AS user" TIMES("maxmessagecount", "maxstorage"), take_old_limits));
-    PH_TRY(scan(c, "domainmaxquota", "domain" TIMES("maxmessagecount", "maxstorage"), take_old_limits));
-    PH_TRY(scan(c, "defaultmaxquota2", "key AS global" TIMES("message", "storage"), take_old_limits));
-#undef TIMES
+    for (size_t i = 0; i < sizeof old / sizeof old[0]; i++) {
+        PH_TRY(scan(c, old[i][0], old[i][1], take_old_limits));
+        if (c->ownerless > 0) {
+            note_not_copied(c, old[i][0],
+                            "the limits, which James 3.9 reads only with quota.compatibility.mode,");
+        }
+    }
     PH_TRY(scan(c, "quotalimit", "*", take_limit));
     if (c->ownerless > 0) {
-        note_not_copied(c, "quotalimit", "the limits for scripts and uploads");
+        note_not_copied(c, "quotalimit", "the limits for scripts and uploads, or those that do not apply,");
     }
     return PH_OK;
 }
 
 /* ---- Messages ---- */
 
-static bool take_message(json_t *row, void *ctx)
+static int take_message(const struct ph_walk_row *row, void *ctx, struct ph_error *err)
 {
     struct census *c = ctx;
-    const char *mailbox = ph_json_text_or_empty(row, "mailboxid");
-    if (!json_is_null(json_object_get(row, "flagrecent"))) {
+    char mailbox[PH_UUID_TEXT_LEN + 1];
+    (void)err;
+    ph_uuid_format(&row->mailbox_id, mailbox);
+    if (row->has_size) {
         const json_int_t before = json_integer_value(json_object_get(c->by_mailbox, mailbox));
         (void)json_object_set_new_nocheck(c->by_mailbox, mailbox, json_integer(before + 1));
     }
-    return true;
+    return PH_OK;
 }
 
 static int count_listed(const struct ph_message_viewed *message, void *ctx, struct ph_error *err)
@@ -236,7 +264,7 @@ static int compare_mailbox(struct census *c, const char *id, json_int_t wanted)
     json_int_t listed = 0;
     ph_arena_reset(&c->arena);
     PH_TRY(ph_uuid_parse(ph_bytes_str(id), &row.id));
-    int result = ph_store_mailbox_get_by_id(ph_channel_admin(c->pass->source)->db, &c->arena, &row, c->err);
+    int result = ph_store_mailbox_get_by_id(c->source, &c->arena, &row, c->err);
     if (result == PH_ENOTFOUND) {
         c->ownerless += wanted;
         return PH_OK;
@@ -252,7 +280,7 @@ static int compare_mailbox(struct census *c, const char *id, json_int_t wanted)
                             ph_arena_strdup(&c->arena, row.user)),
             ph_arena_printf(&c->arena,
                             "imapUidTable has %s, but the target has %lld; run `posthouse check "
-                            "--repair` on the source",
+                            "--repair` on the source. --accept-incomplete leaves those messages behind",
                             PH_PLURAL((uint64_t)wanted, "message"), (long long)listed));
     }
     return PH_OK;
@@ -260,7 +288,8 @@ static int compare_mailbox(struct census *c, const char *id, json_int_t wanted)
 
 static int compare_messages(struct census *c)
 {
-    PH_TRY(scan(c, "imapuidtable", "mailboxid, flagrecent", take_message));
+    c->ownerless = 0;
+    PH_TRY(ph_store_imap_uid_walk(c->source, PH_WALK_START, take_message, c, c->err));
     for (void *at = json_object_iter(c->by_mailbox); at != NULL;
          at = json_object_iter_next(c->by_mailbox, at)) {
         PH_TRY(compare_mailbox(c, json_object_iter_key(at), json_integer_value(json_object_iter_value(at))));
@@ -306,6 +335,10 @@ static int compare(struct census *c)
             c, "sieve",
             ph_arena_printf(&c->arena, "%s of removed users", PH_PLURAL((uint64_t)c->ownerless, "script")));
     }
+    PH_TRY(scan(c, "vacation", "account_id, is_enabled", take_vacation));
+    if (c->ownerless > 0) {
+        note_not_copied(c, "vacation", "the vacation replies of removed users");
+    }
     PH_TRY(compare_quotas(c));
     PH_TRY(scan(c, "rrt", "*", take_rule));
     PH_TRY(compare_messages(c));
@@ -321,7 +354,10 @@ static json_t *json_of(struct tally tally)
 int ph_cli_james_census(struct ph_cli_pass *pass, const struct ph_config *source, json_t **out_result,
                         struct ph_error *err)
 {
-    struct census c = {.pass = pass, .target = ph_cli_pass_target(pass), .err = err};
+    struct census c = {.pass = pass,
+                       .source = ph_channel_admin(pass->source)->db,
+                       .target = ph_cli_pass_target(pass),
+                       .err = err};
     PH_TRY(ph_app_reader_open(source, &c.reader, err));
     c.limits = json_object();
     c.by_mailbox = json_object();

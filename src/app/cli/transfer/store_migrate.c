@@ -114,9 +114,12 @@ static int check_james(void *ctx, struct ph_migration_counts *counts, struct ph_
 {
     struct run *run = ctx;
     const size_t before = json_array_size(run->pass.problems);
-    const int result = ph_cli_james_census(&run->pass, run->source_config, &run->census, err);
+    if (ph_cli_james_census(&run->pass, run->source_config, &run->census, err) != PH_OK) {
+        ph_cli_pass_report(&run->pass, "cannot compare the target with James's tables", err->text);
+        *err = (struct ph_error){0};
+    }
     counts->problems += json_array_size(run->pass.problems) - before;
-    return result;
+    return PH_OK;
 }
 
 static int migrate(struct run *run, struct ph_error *err)
