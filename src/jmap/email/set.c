@@ -196,6 +196,9 @@ static void update(struct ph_jmap_call *call, const struct group *group)
         result = ph_jmap_take_change(call, group->patch, emails, count, &change, &refusal);
     }
     if (result == PH_OK && count > 0) {
+        result = ph_jmap_catch_up(call, &change, emails, count);
+    }
+    if (result == PH_OK && count > 0) {
         result = drop_forbidden(call, &change, "notUpdated", emails, &count, ids);
     }
     if (result == PH_OK && count > 0) {

@@ -424,9 +424,10 @@ static int leave_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_chang
     return result;
 }
 
-static void complete_removals(struct ph_jmap_call *call, const struct ph_jmap_change *change,
-                              const struct ph_email *emails, size_t count)
+int ph_jmap_catch_up(struct ph_jmap_call *call, const struct ph_jmap_change *change, struct ph_email *emails,
+                     size_t count)
 {
+    bool has_caught_up = false;
     for (size_t from = 0; from < change->removed_count; from++) {
         struct ph_news_item *items = ph_arena_alloc(&call->arena, (count + 1) * sizeof *items);
         struct ph_unfinished write = {change->removed[from]->id, items};
@@ -435,8 +436,21 @@ static void complete_removals(struct ph_jmap_call *call, const struct ph_jmap_ch
                 items[write.count++] = (struct ph_news_item){emails[i].id};
             }
         }
-        ph_unfinished_complete_removal(call->request->jmap->mailboxes, &write);
+        has_caught_up |= ph_unfinished_catch_up(call->request->jmap->mailboxes, &write);
     }
+    if (!has_caught_up) {
+        return PH_OK;
+    }
+    struct ph_uuid *ids = ph_arena_alloc(&call->arena, count * sizeof *ids);
+    struct ph_email *fresh = NULL;
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = emails[i].id;
+    }
+    const int result = ph_jmap_read_emails(call, ids, count, &fresh);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        emails[i] = fresh[i].mailbox_count > 0 ? fresh[i] : emails[i];
+    }
+    return result;
 }
 
 static int change_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_change *change,
@@ -446,7 +460,6 @@ static int change_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_chan
     struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
     const struct ph_access *access = &call->request->access;
     int result = PH_OK;
-    complete_removals(call, change, emails, count);
     for (size_t from = 0; from < folders->count; from++) {
         bool has_some = pick(emails, count, &folders->mailboxes[from], NULL, NULL, ids) > 0;
         for (size_t to = 0; has_some && result == PH_OK && to < change->added_count; to++) {

@@ -226,6 +226,23 @@ static int change_listings(struct ph_reconcile_round *round, struct ph_error *er
     return plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
 }
 
+/* An IMAP client may have been given the MODSEQ of these flags before the listing had them. A conflict brings a new one too. */
+static int renew_modseq(struct ph_reconcile_round *round, const struct ph_reconcile_row *row,
+                        struct ph_error *err)
+{
+    struct ph_mailboxes *mailboxes = round->mailboxes;
+    const struct ph_news_item item = item_of(row);
+    struct ph_number_slots *slots = ph_arena_alloc(&round->arena, 2 * sizeof *slots);
+    struct ph_error cause = {0};
+    struct ph_plan plan;
+    ph_plan_init(&plan, &round->arena);
+    ph_store_message_state_set_flags(&plan, &row->state, &(struct ph_flag_change){0}, round->begun_us, slots);
+    ph_news_repaired(mailboxes, &plan, &round->suspects->mailbox, &item, 1);
+    PH_TRY(mailboxes->uids->number(mailboxes->uids, &plan, &round->suspects->mailbox, NULL, slots, 2, err));
+    const int result = ph_db_apply(mailboxes->db, &plan, &cause);
+    return result == PH_OK || result == PH_ECONFLICT ? PH_OK : ph_fail(err, result, "%s", cause.text);
+}
+
 static int remove_stale(struct ph_reconcile_round *round, struct ph_error *err)
 {
     const struct ph_uuid *mailbox = &round->suspects->mailbox;
@@ -284,6 +301,10 @@ int ph_reconcile_write(struct ph_reconcile_round *round, struct ph_error *err)
         PH_TRY(has_step(row, PH_FIX_REMOVE_TWIN) ? remove_twin(round, row, err) : PH_OK);
     }
     PH_TRY(change_listings(round, err));
+    for (size_t i = 0; round->mode.has_consensus && i < round->rows.count; i++) {
+        const struct ph_reconcile_row *row = &round->rows.items[i];
+        PH_TRY(has_step(row, PH_FIX_FLAGS) && row->facts.is_newer ? renew_modseq(round, row, err) : PH_OK);
+    }
     PH_TRY(remove_messages(round, err));
     return remove_stale(round, err);
 }

@@ -50,11 +50,11 @@ void ph_unfinished_settle(struct ph_mailboxes *mailboxes, const struct ph_unfini
     }
 }
 
-void ph_unfinished_complete_removal(struct ph_mailboxes *mailboxes, struct ph_unfinished *write)
+bool ph_unfinished_catch_up(struct ph_mailboxes *mailboxes, struct ph_unfinished *write)
 {
-    if (write->count > 0 && ph_db_may_lag(mailboxes->db)) {
-        (void)mailboxes->backend->settle_write(mailboxes, write, true, &(struct ph_error){0});
-    }
+    write->needs_all_datacenters = true;
+    return write->count > 0 && ph_db_may_lag(mailboxes->db) &&
+           mailboxes->backend->settle_write(mailboxes, write, true, &(struct ph_error){0}) == PH_OK;
 }
 
 struct watch {

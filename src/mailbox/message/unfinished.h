@@ -36,9 +36,9 @@ void ph_unfinished_queue(struct ph_mailboxes *mailboxes, const struct ph_unfinis
 /* Settles WRITE as far as this datacenter can, and queues the rest. Blocks. */
 void ph_unfinished_settle(struct ph_mailboxes *mailboxes, const struct ph_unfinished *write);
 
-/* Call it for messages that a client wants to leave a mailbox, but that have left it already. If another datacenter removed them, its
- * removal of their listing rows may not have arrived yet. That is completed here, if every datacenter answers. Blocks. */
-void ph_unfinished_complete_removal(struct ph_mailboxes *mailboxes, struct ph_unfinished *write);
+/* Settles WRITE, which another datacenter may have made, by the rows of every datacenter. Returns false if the store cannot lag, or
+ * a datacenter did not answer. Blocks. */
+bool ph_unfinished_catch_up(struct ph_mailboxes *mailboxes, struct ph_unfinished *write);
 
 /* Queues WRITE if PLAN fails after it has changed something, and with `needs_all_datacenters` also if it succeeds. The items live as
  * long as PLAN. Does not block. */

@@ -303,6 +303,11 @@ void sim_cassandra_set_cut(bool is_cut)
     set_part(&cluster.link, is_cut);
 }
 
+bool sim_cassandra_was_cut_since(int64_t time)
+{
+    return cluster.link.is_down || cluster.link.unnoticed_until > time;
+}
+
 void sim_cassandra_drop_node_hints(unsigned node)
 {
     cluster.nodes[node].drops_hints = true;

@@ -43,6 +43,8 @@ extern struct sim_cassandra sim_cassandra;
 void sim_cassandra_set_node(unsigned node, bool is_up);
 /* Sets sim_network.is_cut. Nodes notice a change only after some seconds, and then replay their hints in any order. */
 void sim_cassandra_set_cut(bool is_cut);
+/* Reports whether the link was cut, or believed to be, at some time after TIME. */
+bool sim_cassandra_was_cut_since(int64_t time);
 /* Stores no hints for the rest of this outage of a node or of the link, as after max_hint_window. */
 void sim_cassandra_drop_node_hints(unsigned node);
 void sim_cassandra_drop_link_hints(void);

@@ -94,6 +94,7 @@ bool sim_end(struct sim_event *event, enum sim_outcome outcome, const char *repl
     event->is_calm = sim_is_calm_since(event->start - SIM_GRACE);
     event->is_complete = sim_cassandra_incomplete_until() <= event->start - SIM_GRACE;
     event->calm_since = calm_from();
+    event->was_cut = sim_cassandra_was_cut_since(event->start);
     event->is_only_cut = sim_is_only_cut_since(event->start - SIM_GRACE);
     if (!sim_server_is_ready(event->server) || event->process != sim_server(event->server)) {
         event->process = NULL;

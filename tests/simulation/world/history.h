@@ -108,6 +108,7 @@ struct sim_event {
     bool changes_access; /* it has an effect on a variable before SIM_FILES */
     bool is_audit;
     int64_t calm_since;                /* when the last fault before its end ceased to have an effect */
+    bool was_cut;                      /* the link, between its start and its end */
     bool is_only_cut;                  /* it is calm, apart from cuts of the link */
     const struct sim_process *process; /* NULL unless its server was ready from its start to its end */
     bool is_abandoned; /* its client has closed the connection without waiting for the reply */

@@ -188,6 +188,21 @@ static unsigned count_placings(const struct life *life, const struct sim_event *
     return count;
 }
 
+/* With the link down, a JMAP move finds nothing to do if an earlier copy or move has arrived only in part. */
+static bool may_find_nothing(const struct life *life, const struct sim_event *move,
+                             const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t at = 0; move->is_move && move->was_cut && sim_uses(move, "jmap") &&
+                        (event = next_change(life, listing, &at)) != NULL;) {
+        if (event != move && event->kind == SIM_COPY && event->start <= move->end &&
+            !sim_is_visible(event, move, move->start)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Two removals have taken different copies if the second has seen the first. */
 static void judge_copies(const struct life *life, const struct sim_event *listing, unsigned shown)
 {
@@ -197,7 +212,7 @@ static void judge_copies(const struct life *life, const struct sim_event *listin
     for (size_t at = 0; allowed > 0 && (event = next_change(life, listing, &at)) != NULL;) {
         if ((event->kind == SIM_DELETION || event->is_move) && is_certain(life, event) &&
             strcmp(event->folder, listing->folder) == 0 && sim_is_visible(event, listing, listing->start) &&
-            (removal == NULL || precedes(removal, event))) {
+            !may_find_nothing(life, event, listing) && (removal == NULL || precedes(removal, event))) {
             removal = event;
             allowed--;
         }
@@ -215,13 +230,29 @@ static void judge_copies(const struct life *life, const struct sim_event *listin
 
 /* ---- Flags ---- */
 
+/* A JMAP change writes nothing if an interrupted one has made it. IMAP then shows it when that one gets its MODSEQ. */
+static bool may_repeat_interrupted(const struct life *life, const struct sim_event *change,
+                                   const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t at = 0; sim_has_profile("deferred") && sim_uses(change, "jmap") &&
+                        sim_uses(listing, "imap") && (event = next_change(life, listing, &at)) != NULL;) {
+        if (event->outcome == SIM_UNKNOWN && event->flag == change->flag &&
+            event->sets_flag == change->sets_flag && event->start <= change->end &&
+            sim_may_lack_modseq(event, listing->start)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Reports whether a change of FLAG that LISTING must show came after CHANGE, or with NULL after the delivery. */
 static bool is_replaced(const struct life *life, const struct sim_event *change, unsigned flag,
                         const struct sim_event *listing)
 {
     const struct sim_event *event;
     for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
-        if (event->flag == flag && is_certain(life, event) &&
+        if (event->flag == flag && is_certain(life, event) && !may_repeat_interrupted(life, event, listing) &&
             sim_is_visible(event, listing, listing->start) && (change == NULL || precedes(change, event))) {
             return true;
         }
