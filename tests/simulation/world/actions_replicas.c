@@ -56,7 +56,8 @@ static int64_t unrepaired_time(void)
 }
 
 static bool is_altering, needs_confirming;
-static bool needs_check; /* tombstones were purged before the repair */
+static bool needs_check;    /* tombstones were purged before the repair, or no probe shows what it brings */
+static bool has_brief_loss; /* the link lost writes between two probes */
 
 static void confirm_replication(void)
 {
@@ -88,6 +89,8 @@ static void try_repair(void)
             sim_show(SIM_SHOW_STEPS, "the replicas are repaired");
             sim_reach("repair");
             confirm_replication();
+            needs_check |= is_late && has_brief_loss;
+            has_brief_loss = false;
             check_after_purge();
             sim_disturb(is_late ? sim_now() + DETECTION : 0);
         }
@@ -126,6 +129,8 @@ static void end_without_hints(const struct sim_step *step)
 
 static void run_without_hints(const struct sim_step *step)
 {
+    has_brief_loss |=
+        step->action->variant == SIM_CUT && sim_number(step->words[0]) * SIM_SECOND < SIM_MINUTE;
     begin_without_hints(step);
     sim_sleep(sim_number(step->words[0]) * SIM_SECOND);
     end_without_hints(step);
