@@ -3,7 +3,7 @@
 
 #include "db/statement_ids.h"
 
-int ph_store_user_created(struct ph_db *db, struct ph_bytes user, int64_t *out_us, struct ph_error *err)
+static int read_created(struct ph_db *db, struct ph_bytes user, int64_t *out_us, struct ph_error *err)
 {
     struct ph_rows *rows;
     *out_us = 0;
@@ -20,5 +20,17 @@ int ph_store_user_created(struct ph_db *db, struct ph_bytes user, int64_t *out_u
             ph_fail(err, PH_ENOTFOUND, "user %.*s does not exist", (int)user.len, (const char *)user.ptr);
     }
     ph_rows_end(&rows);
+    return result;
+}
+
+int ph_store_user_created(struct ph_db *db, struct ph_bytes user, int64_t *out_us, struct ph_error *err)
+{
+    const int result = read_created(db, user, out_us, err);
+    /* A new password hash may have replicated before the rest of the row. */
+    if (result == PH_OK && *out_us == 0 && ph_db_may_lag(db)) {
+        const bool was_everywhere = ph_db_set_everywhere(true);
+        (void)read_created(db, user, out_us, &(struct ph_error){0});
+        (void)ph_db_set_everywhere(was_everywhere);
+    }
     return result;
 }
