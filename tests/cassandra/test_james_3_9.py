@@ -219,7 +219,7 @@ def test_store_migrate_copies_and_compares(james, beside, stack):
     james.set_limit(DOMAIN, 10**6, kind="size", scope="domain")
     james.set_limit("GLOBAL", 1000, component="SIEVE", kind="size", scope="global")
     james.run("INSERT INTO .rrt (user, domain, mapping) VALUES ('info', %s, %s)", DOMAIN, f"alias:{user}")
-    james.run("INSERT INTO .droplist (owner_scope, owner, denied_entity, denied_entity_type) VALUES ('GLOBAL', '', 'bad.example', 'DOMAIN')")
+    james.run("INSERT INTO .droplist (owner_scope, owner, denied_entity, denied_entity_type) VALUES ('GLOBAL', '', 'a.example', 'DOMAIN')")
     [listing] = james.run("SELECT JSON * FROM .messageIdTable WHERE mailboxId = %s AND uid = 2", james.mailbox)
     james.run("DELETE FROM .messageIdTable WHERE mailboxId = %s AND uid = 2", james.mailbox)
     source, target = beside(), store(stack, NO_WARNINGS | {"mailboxes": {"separator": "."}})

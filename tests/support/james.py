@@ -26,6 +26,8 @@ CACHE = ROOT / "build" / "james"
 SOURCES = pathlib.Path(__file__).with_name("james-server")
 CASSANDRA_VERSION = "4.1.10"  # James 3.8 calls dateof(), which Cassandra 5 has removed
 PROTOCOLS = ("imap", "pop3", "lmtp", "smtp", "managesieve", "webadmin")
+# "weak" turns off the three strong.consistency settings of JAMES-3435. "random" also has random UIDs and MODSEQs, and no IMAP.
+FORMS = ("default", "weak", "random")
 START_SECONDS = 600
 START_ATTEMPTS = 4
 
@@ -57,9 +59,10 @@ class James:
     """One James process. It creates the keyspace and its tables if they are missing."""
 
     def __init__(self, directory, node, keyspace, datacenter="dc1", deduplication=False, algorithm="PBKDF2-SHA512",
-                 virtual_hosting=True, properties=None, is_measured=False):  # fmt: skip
+                 virtual_hosting=True, properties=None, is_measured=False, form="default"):  # fmt: skip
         """`algorithm` hashes new passwords. `properties`: more Java system properties; see JamesOnCassandra.java.
-        `is_measured` gives it the full compiler and a larger heap."""
+        `is_measured` gives it the full compiler and a larger heap. `form` is one of FORMS."""
+        assert form in FORMS, form
         self.directory = pathlib.Path(directory)
         self.node = node
         self.keyspace = keyspace
@@ -75,6 +78,7 @@ class James:
             "test.datacenter": datacenter,
             "test.keyspace": keyspace,
             "test.deduplication": str(deduplication).lower(),
+            "test.form": form,
             "test.algorithm": algorithm,
             "test.virtual.hosting": str(virtual_hosting).lower(),
             # The driver waits a second after each CREATE TABLE, and its default request timeout is two seconds.

@@ -130,6 +130,7 @@ public final class JamesOnCassandra extends AbstractModule {
         CassandraVacationModule.MODULE, CassandraNotificationRegistryModule.MODULE, CassandraSieveRepositoryModule.MODULE);
 
     private final boolean deduplicates = Boolean.getBoolean("test.deduplication");
+    private final String form = System.getProperty("test.form");
 
     public static void main(String[] arguments) throws Exception {
         MemoryJamesConfiguration configuration = MemoryJamesConfiguration.builder().useWorkingDirectoryEnvProperty().build();
@@ -176,15 +177,22 @@ public final class JamesOnCassandra extends AbstractModule {
             MessageMapperFactory.class, AttachmentMapperFactory.class, SubscriptionMapperFactory.class);
         use(CassandraId.Factory.class, MailboxId.Factory.class);
         use(CassandraMessageId.Factory.class, MessageId.Factory.class);
-        use(CassandraUidProvider.class, UidProvider.class);
-        use(CassandraModSeqProvider.class, ModSeqProvider.class);
+        if (form.equals("random")) {
+            use(RandomNumbers.class, UidProvider.class, ModSeqProvider.class);
+        } else {
+            use(CassandraUidProvider.class, UidProvider.class);
+            use(CassandraModSeqProvider.class, ModSeqProvider.class);
+        }
         use(CassandraThreadIdGuessingAlgorithm.class, ThreadIdGuessingAlgorithm.class);
         use(CassandraACLMapper.class, ACLMapper.class);
         use(CassandraEventStore.class, EventStore.class);
         use(CassandraPerUserMaxQuotaManager.class, MaxQuotaManager.class);
         use(CassandraCurrentQuotaManager.class, CurrentQuotaManager.class);
         use(NoMailboxPathLocker.class, MailboxPathLocker.class);
-        bind(CassandraConfiguration.class).toInstance(CassandraConfiguration.DEFAULT_CONFIGURATION);
+        bind(CassandraConfiguration.class).toInstance(form.equals("default")
+            ? CassandraConfiguration.DEFAULT_CONFIGURATION
+            : CassandraConfiguration.builder()
+                .mailboxReadStrongConsistency(false).messageReadStrongConsistency(false).messageWriteStrongConsistency(false).build());
         bind(BatchSizes.class).toInstance(BatchSizes.defaultValues());
         Multibinder.newSetBinder(binder(), DeleteMessageListener.DeletionCallback.class);
         Multibinder.newSetBinder(binder(), EventListener.ReactiveGroupEventListener.class).addBinding().to(DeleteMessageListener.class);
