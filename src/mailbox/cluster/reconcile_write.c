@@ -17,6 +17,7 @@
 
 enum {
     MARK_SECONDS = 60 * 86400, /* longer than a tombstone or the interval of the scrub */
+    PURGE_SECONDS_MIN = 86400, /* below any usable gc_grace_seconds */
     FLAG_STEP_US = 1000,
     FLAG_STEP_BITS = 3,
 };
@@ -213,6 +214,11 @@ static int change_listings(struct ph_reconcile_round *round, struct ph_error *er
         const struct ph_reconcile_row *row = &round->rows.items[i];
         if (has_step(row, PH_FIX_PROBE)) {
             ph_store_pop3_metadata_add_at(&plan, &row->state.row, (struct ph_bytes){NULL, 0});
+        }
+        /* The tombstones of an interrupted expunge may have been purged from the listings, but not yet from the index. */
+        if (has_step(row, PH_FIX_RESTORE) && !row->facts.is_listed &&
+            row->state.row.written_us + (PURGE_SECONDS_MIN * UINT64_C(1000000)) < round->begun_us) {
+            ph_email_index_invalidate(mailboxes, &plan, mailbox);
         }
         if (has_step(row, PH_FIX_FLAGS)) {
             const struct ph_flag_change change = ph_reconcile_flag_change(row, &round->arena);

@@ -85,7 +85,8 @@ static void numbers_ascend_by_one_also_after_a_restart(void **state)
         assert_int_equal(modseq, i + 1); /* they begin at 2 */
     }
     struct ph_test_cost after = ph_test_cost(f->store.db);
-    assert_int_equal(after.reads - before.reads, 10); /* each number: read, */
+    /* Each number is read. Beside James, the mailbox is also searched for a UID above the counter. */
+    assert_int_equal(after.reads - before.reads, ph_db_traits(f->store.db)->is_shared ? 15 : 10);
     assert_int_equal(after.writes - before.writes, 10);
     /* Then set; a read of what is set so is one of consensus too, elsewhere. */
     assert_int_equal(after.conditional - before.conditional, ph_db_traits(f->store.db)->is_local ? 10 : 20);

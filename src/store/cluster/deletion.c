@@ -117,6 +117,10 @@ static int take_records(struct ph_rows *rows, bool is_walk, struct ph_deletions 
         int64_t count = 0;
         bool is_valid = ph_row_uuid(rows, 0, &one.mailbox) && ph_row_uuid(rows, 1, &one.id) &&
                         ph_row_i64(rows, 2, &state) && ph_row_i64(rows, 3, &count);
+        if (is_valid && !is_walk && !ph_row_bytes(rows, 6, &one.items) &&
+            !ph_row_bytes(rows, 4, &one.owner)) {
+            continue; /* it has not arrived: a read repair by the walk has copied only the columns that it reads */
+        }
         for (unsigned i = 0; !is_walk && i < 3; i++) {
             is_valid = is_valid && ph_row_bytes(rows, 4 + i, columns[i]);
         }

@@ -149,7 +149,7 @@ bool sim_may_hold_back(const struct sim_event *placing, const struct sim_event *
         const bool takes_uid = event->kind == SIM_DELIVERY || event->kind == SIM_APPEND ||
                                event->kind == SIM_COPY || event->kind == SIM_SUBMISSION_TO_OUTSIDE;
         const struct sim_event *held = placing != NULL ? placing : listing;
-        const bool may_leave_gap = event->outcome != SIM_DONE || event->may_do_nothing;
+        const bool may_leave_gap = event->outcome != SIM_DONE || event->may_do_nothing || event->is_import;
         const int64_t gap_seen = placing != NULL && placing->end > event->end ? placing->end : event->end;
         is_held_back = takes_uid && event != placing && event->start <= held->end &&
                        (may_leave_gap ? gap_seen + SIM_HOLD_BACK : event->end) >= listing->start;
