@@ -274,6 +274,20 @@ static void compare(const struct account *account, const char *first, const char
     }
 }
 
+/* The first reader of an account's counts finds an interrupted flag change, and completes it in the background. */
+static void await_interrupted_flags(const struct account *account)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if (event->kind == SIM_FLAG_CHANGE && event->outcome == SIM_UNKNOWN &&
+            (event->people & account->credential->people) != 0) {
+            (void)sim_admin(0, sim_printf("quota show %s", sim_address(account->name)), NULL);
+            sim_sleep(2 * SIM_SECOND);
+            return;
+        }
+    }
+}
+
 /* A message that is marked \Deleted but not expunged is in IMAP, POP3 and the quota. JMAP must hide it (RFC 8621 section 4.1.1). */
 static void audit_account(const struct account *account)
 {
@@ -321,6 +335,7 @@ static void audit_mail(const accounts *all)
     sim_history_resolve();
     for (size_t i = 0; i < all->count; i++) {
         if (all->items[i].credential != NULL) {
+            await_interrupted_flags(&all->items[i]);
             sim_judge_caches(all->items[i].name, all->items[i].credential);
             audit_account(&all->items[i]);
         }

@@ -170,6 +170,7 @@ struct sim_history {
     sim_set excused; /* people with a reported fault, whose further troubles would follow from it */
     sim_set tangled; /* likewise, but only for their folders, listings and counts */
     bool is_auditing;
+    bool has_abandoned_write; /* a server has asked the operator for a repair, which nobody runs */
 };
 
 extern struct sim_history sim_history;

@@ -324,8 +324,11 @@ static bool may_have_changed(const struct survey *s)
         const bool takes_folder = event->kind == SIM_FOLDER_DELETION || event->kind == SIM_FOLDER_RENAME;
         const int64_t since =
             takes_folder && s->listing->source != NULL ? s->listing->source->start : s->start;
-        if (sim_may_change_mail(event, s->listing->people) && event->in_force > since &&
-            !sim_is_visible(event, s->listing, since)) {
+        /* One server may have listed a failed delivery while another took it back. */
+        const bool may_be_left =
+            sim_history.has_abandoned_write && event->kind == SIM_DELIVERY && event->outcome == SIM_UNKNOWN;
+        if (sim_may_change_mail(event, s->listing->people) &&
+            (may_be_left || (event->in_force > since && !sim_is_visible(event, s->listing, since)))) {
             return true;
         }
     }

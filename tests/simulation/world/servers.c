@@ -11,6 +11,7 @@
 #include "dns/test_resolver.h"
 #include "simulation/kernel/kernel-private.h"
 #include "simulation/world/faults.h"
+#include "simulation/world/history.h"
 
 #define RESTART_DELAY (5 * SIM_SECOND)
 #define AFTERMATH (2 * SIM_MINUTE)
@@ -134,6 +135,8 @@ static void take_log_line(const struct sim_process *process, struct ph_bytes byt
     const char *line = ph_arena_strdup(sim_arena(), ph_bytes_first(bytes, bytes.len - 1));
     const char *rest = strstr(line, "level=");
     servers[process->host[0] - 'a'].is_ready |= strstr(line, "event=ready") != NULL;
+    sim_history.has_abandoned_write |=
+        strstr(line, "event=cleanup-abandoned") != NULL && strstr(line, "interrupted change") != NULL;
     sim_count_log_line(line);
     sim_show(SIM_SHOW_LOG, "%s %s", process->host, rest != NULL ? rest : line);
     if (strstr(line, " error=bug") != NULL || strstr(line, " error=corrupt") != NULL ||
