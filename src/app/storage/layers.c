@@ -361,13 +361,13 @@ static int start_notifier(struct ph_layers *layers, struct ph_error *err)
 static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
 {
     int opened = open_history(layers, err);
+    const struct ph_config_cassandra *cassandra = &layers->config->root->cassandra;
+    if (opened == PH_OK && !layers->is_brief && ph_db_traits(layers->db)->is_shared &&
+        cassandra->profile == PH_CONFIG_PROFILE_LWT) {
+        opened = ph_store_increment_check(layers->db, err);
+    }
     if (opened != PH_OK) {
         return opened;
-    }
-    const struct ph_config_cassandra *cassandra = &layers->config->root->cassandra;
-    if (!layers->is_brief && ph_db_traits(layers->db)->is_shared &&
-        cassandra->profile == PH_CONFIG_PROFILE_LWT) {
-        PH_TRY(ph_store_increment_check(layers->db, err));
     }
     char *text_index = ph_layers_path(layers->config, "text-index.db");
     const struct ph_mailboxes_options options = {

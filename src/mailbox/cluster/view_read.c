@@ -76,13 +76,15 @@ int ph_cluster_view_pass_expunged(struct ph_mailboxes *mailboxes, struct ph_view
     struct reading reading = {.mailboxes = mailboxes, .view = view, .known_uid = UINT32_MAX};
     uint64_t assigned = 0;
     bool exists;
-    PH_TRY(ph_store_counter_get(mailboxes->db, PH_COUNTER_UID, &view->mailbox, &assigned, &exists, err));
+    const int result =
+        ph_store_counter_get(mailboxes->db, PH_COUNTER_UID, &view->mailbox, &assigned, &exists, err);
     ph_arena_init(&reading.arena, 0);
-    if (assigned > last && assigned < UINT32_MAX && are_over(&reading, last + 1, (uint32_t)assigned)) {
+    if (result == PH_OK && assigned > last && assigned < UINT32_MAX &&
+        are_over(&reading, last + 1, (uint32_t)assigned)) {
         read->last_uid = (uint32_t)assigned;
     }
     ph_arena_fini(&reading.arena);
-    return PH_OK;
+    return result;
 }
 
 int ph_cluster_view_read(struct ph_mailboxes *mailboxes, struct ph_view *view, uint32_t known_uid,

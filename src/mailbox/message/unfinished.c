@@ -52,8 +52,8 @@ void ph_unfinished_settle(struct ph_mailboxes *mailboxes, const struct ph_unfini
 
 bool ph_unfinished_catch_up(struct ph_mailboxes *mailboxes, struct ph_unfinished *write)
 {
-    write->needs_all_datacenters = true;
-    return write->count > 0 && ph_db_may_lag(mailboxes->db) &&
+    write->needs_all_datacenters = ph_db_may_lag(mailboxes->db);
+    return write->count > 0 && !mailboxes->caps.has_transactions &&
            mailboxes->backend->settle_write(mailboxes, write, true, &(struct ph_error){0}) == PH_OK;
 }
 

@@ -36,7 +36,7 @@ void ph_unfinished_queue(struct ph_mailboxes *mailboxes, const struct ph_unfinis
 /* Settles WRITE as far as this datacenter can, and queues the rest. Blocks. */
 void ph_unfinished_settle(struct ph_mailboxes *mailboxes, const struct ph_unfinished *write);
 
-/* Settles WRITE, which another datacenter may have made, by the rows of every datacenter. Returns false if the store cannot lag, or
+/* Settles WRITE, which may have been interrupted or not have replicated yet. Returns false if the store has transactions, or
  * a datacenter did not answer. Blocks. */
 bool ph_unfinished_catch_up(struct ph_mailboxes *mailboxes, struct ph_unfinished *write);
 

@@ -235,13 +235,13 @@ int ph_james_limits_list(struct ph_db *db, int (*each)(const struct ph_quota_lim
                          void *ctx, struct ph_error *err)
 {
     struct listing listing = {.db = db, .each = each, .ctx = ctx, .err = err, .last_name = PH_BUF(SIZE_MAX)};
-    const int result = ph_store_quota_limit_rows(db, list_row, &listing, err);
+    int result = ph_store_quota_limit_rows(db, list_row, &listing, err);
     ph_buf_fini(&listing.last_name);
-    PH_TRY(result);
-    for (unsigned scope = 0; reads_per_name(db) > 1 && scope < PH_QUOTA_SCOPE_COUNT; scope++) {
-        PH_TRY(list_scope(&listing, scope));
+    for (unsigned scope = 0; result == PH_OK && reads_per_name(db) > 1 && scope < PH_QUOTA_SCOPE_COUNT;
+         scope++) {
+        result = list_scope(&listing, scope);
     }
-    return PH_OK;
+    return result;
 }
 
 /* ---- Writing ---- */

@@ -78,7 +78,10 @@ static int each_message(const struct ph_walk_content *row, void *ctx, struct ph_
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
         ph_store_remnant_remove(&plan, row, sweep->oldest_us);
-        PH_TRY(ph_db_apply(sweep->run.options->db, &plan, err));
+        const int result = ph_db_apply(sweep->run.options->db, &plan, err);
+        if (result != PH_OK) {
+            return result;
+        }
     }
     note_named(sweep, &row->header);
     note_named(sweep, &row->body);

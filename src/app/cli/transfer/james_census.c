@@ -358,12 +358,15 @@ int ph_cli_james_census(struct ph_cli_pass *pass, const struct ph_config *source
                        .source = ph_channel_admin(pass->source)->db,
                        .target = ph_cli_pass_target(pass),
                        .err = err};
-    PH_TRY(ph_app_reader_open(source, &c.reader, err));
+    int result = ph_app_reader_open(source, &c.reader, err);
+    if (result != PH_OK) {
+        return result;
+    }
     c.limits = json_object();
     c.by_mailbox = json_object();
     c.not_copied = json_array();
     ph_arena_init(&c.arena, 0);
-    const int result = compare(&c);
+    result = compare(&c);
     *out_result = json_pack("{s:{s:o, s:o, s:o, s:o}, s:o}", "compared", "scripts", json_of(c.scripts),
                             "quotas", json_of(c.quotas), "rules", json_of(c.rules), "messages",
                             json_of(c.messages), "tables_not_copied", c.not_copied);
