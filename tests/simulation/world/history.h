@@ -167,8 +167,9 @@ struct sim_effect {
 struct sim_history {
     PH_ARRAY(struct sim_event *) events; /* by start */
     PH_ARRAY(struct sim_effect) effects;
-    sim_set excused; /* people with a reported fault, whose further troubles would follow from it */
-    sim_set tangled; /* likewise, but only for their folders, listings and counts */
+    sim_set excused;         /* people with a reported fault, whose further troubles would follow from it */
+    sim_set tangled;         /* likewise, but only for their folders, listings and counts */
+    int64_t erasure_left_at; /* when an erasure last reported that it left something; 0: never */
     bool is_auditing;
     bool has_abandoned_write; /* a server has asked the operator for a repair, which nobody runs */
 };

@@ -232,12 +232,7 @@ static bool has_cause(unsigned server, const json_t *item)
         return lists_any(server, sim_printf("queue list --state %s", kind), true);
     }
     if (strcmp(kind, "erasure") == 0) { /* it is overdue as long as something is left */
-        const json_t *items = ask(server);
-        for (size_t i = 0; i < json_array_size(items); i++) {
-            if (strcmp(ph_json_text_or_empty(json_array_get(items, i), "kind"), "erasure-left") == 0) {
-                return true;
-            }
-        }
+        return sim_history.erasure_left_at != 0 && sim_history.erasure_left_at > sim_now() - (48 * SIM_HOUR);
     }
     return ph_bytes_has_word(PH_BYTES("dns task erasure-left"), ph_bytes_str(kind)) ||
            strcmp(ph_json_text_or_empty(item, "severity"), "notice") == 0;

@@ -137,6 +137,9 @@ static void take_log_line(const struct sim_process *process, struct ph_bytes byt
     servers[process->host[0] - 'a'].is_ready |= strstr(line, "event=ready") != NULL;
     sim_history.has_abandoned_write |=
         strstr(line, "event=cleanup-abandoned") != NULL && strstr(line, "interrupted change") != NULL;
+    if (strstr(line, "event=erasure-left") != NULL) {
+        sim_history.erasure_left_at = sim_now();
+    }
     sim_count_log_line(line);
     sim_show(SIM_SHOW_LOG, "%s %s", process->host, rest != NULL ? rest : line);
     if (strstr(line, " error=bug") != NULL || strstr(line, " error=corrupt") != NULL ||
