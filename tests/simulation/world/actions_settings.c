@@ -76,9 +76,9 @@ static struct sim_event *begin(unsigned server, const char *command, const char 
     const char *text = place == NULL || name == NULL ? command
                                                      : sim_printf("%.*s%s%s", (int)(place - command), command,
                                                                   sim_address(name), place + 1);
-    return sim_begin((struct sim_event){SIM_COMMAND, text, .server = server,
-                                        .name = place != NULL ? name : NULL,
-                                        .ends_password_sessions = sim_starts(command, "second-factor")});
+    return sim_begin((struct sim_event){
+        SIM_COMMAND, text, .server = server, .name = place != NULL ? name : NULL,
+        .may_end_sessions = sim_starts(command, "second-factor") || sim_starts(command, "connection close")});
 }
 
 /* In a plan, a chore is called by the first word of its command. */

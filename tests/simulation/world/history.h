@@ -118,7 +118,7 @@ struct sim_event {
     const struct sim_event *source; /* the login of a session, or the credential of a login */
     bool adds_person;
     bool ends_sessions;
-    bool ends_password_sessions;
+    bool may_end_sessions;
     sim_set bit;
     sim_set people;
     bool may_name_nobody;

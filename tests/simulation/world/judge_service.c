@@ -66,7 +66,7 @@ static bool may_be_interrupted(const struct sim_event *event, sim_set people)
         event->source != NULL && event->kind != SIM_LOGIN ? event->source->start : event->start;
     const struct sim_event *other;
     for (size_t i = 0; (other = sim_event_at(i)) != NULL && other->start <= event->end; i++) {
-        if ((other->changes_access || other->ends_sessions || other->ends_password_sessions) &&
+        if ((other->changes_access || other->ends_sessions || other->may_end_sessions) &&
             other->in_force > since && (other->people == 0 || (other->people & people) != 0)) {
             return true;
         }
