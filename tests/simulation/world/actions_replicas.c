@@ -4,7 +4,6 @@
 #include "simulation/world/tokens.h"
 
 #define KEYSPACE "posthouse"
-#define GC_GRACE (240 * SIM_HOUR)
 #define REPAIR_INTERVAL (168 * SIM_HOUR) /* as docs/cluster/repair.md says */
 #define SPARE_TIME (24 * SIM_HOUR)
 #define STEPS_END (30 * SIM_SECOND)
@@ -181,8 +180,8 @@ static void unsettle_deletions(int64_t start)
 
 static void end_outage(int64_t wanted)
 {
-    const int64_t allowed = GC_GRACE - SPARE_TIME - unrepaired_time();
-    const int64_t duration = outage.exceeds_grace ? GC_GRACE + SPARE_TIME
+    const int64_t allowed = SIM_GC_GRACE - SPARE_TIME - unrepaired_time();
+    const int64_t duration = outage.exceeds_grace ? SIM_GC_GRACE + SPARE_TIME
                              : wanted < allowed   ? wanted
                              : allowed > SIM_HOUR ? allowed
                                                   : SIM_HOUR;

@@ -49,6 +49,11 @@ static void update_force(void)
     }
 }
 
+bool sim_may_have_lapsed(const struct sim_event *event, int64_t time)
+{
+    return event->kind == SIM_DELETION && event->outcome == SIM_UNKNOWN && event->end < time - SIM_GC_GRACE;
+}
+
 bool sim_may_lack_modseq(const struct sim_event *change, int64_t time)
 {
     return change->in_force > time - (change->outcome == SIM_UNKNOWN ? SIM_MINUTE : 0);

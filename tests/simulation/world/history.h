@@ -95,6 +95,8 @@ struct sim_item {
     uint64_t size; /* 0: not known */
 };
 
+#define SIM_GC_GRACE (240 * SIM_HOUR)
+
 struct sim_event {
     enum sim_event_kind kind;
     const char *text; /* for reports */
@@ -226,6 +228,8 @@ static inline bool sim_has_profile(const char *profile)
     return strcmp(sim_settings.profile, profile) == 0;
 }
 
+/* Reports whether EVENT is an interrupted deletion whose tombstones may have been purged by TIME, before any scrub saw them. */
+bool sim_may_have_lapsed(const struct sim_event *event, int64_t time);
 /* Reports whether IMAP may not announce CHANGE yet at TIME. Readers wait a minute for a writer that has not finished. */
 bool sim_may_lack_modseq(const struct sim_event *change, int64_t time);
 

@@ -61,6 +61,10 @@ static bool must_agree(const struct device *device, sim_set person)
     const struct sim_event now = {.key = device->protocol->name, .end = sim_now()};
     bool must = device->updates.count > 0 && !sim_may_have_lost_uid(&now) &&
                 !(device->protocol == &sim_jmap && device->has_state_from_fault);
+    const struct sim_event *event;
+    for (size_t i = 0; must && device->protocol == &sim_imap && (event = sim_event_at(i)) != NULL; i++) {
+        must = (event->people & person) == 0 || !sim_may_have_lapsed(event, now.end);
+    }
     for (size_t i = 0; must && i < device->updates.count; i++) {
         const struct sim_event *update = device->updates.items[i];
         must = update->people == person && update->is_complete &&

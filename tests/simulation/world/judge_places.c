@@ -327,7 +327,7 @@ static bool may_be_renumbered(const struct life *life, const struct sim_event *l
     for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
         copies += event->kind == SIM_COPY ? 1 : 0;
         has_move |= may_renumber(event);
-        has_returned |= event->may_be_undone;
+        has_returned |= event->may_be_undone || sim_may_have_lapsed(event, listing->start);
     }
     return (has_returned || (has_move && copies > 1)) && sim_uses(listing, "imap");
 }
