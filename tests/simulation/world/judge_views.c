@@ -327,8 +327,11 @@ static bool may_have_changed(const struct survey *s)
         /* One server may have listed a failed delivery while another took it back. */
         const bool may_be_left =
             sim_history.has_abandoned_write && event->kind == SIM_DELIVERY && event->outcome == SIM_UNKNOWN;
+        /* A reader gives the writer of an unfinished change ten seconds. */
+        const bool is_awaited = event->outcome == SIM_UNKNOWN && event->end + (11 * SIM_SECOND) > since;
         if (sim_may_change_mail(event, s->listing->people) &&
-            (may_be_left || (event->in_force > since && !sim_is_visible(event, s->listing, since)))) {
+            (may_be_left || is_awaited ||
+             (event->in_force > since && !sim_is_visible(event, s->listing, since)))) {
             return true;
         }
     }
