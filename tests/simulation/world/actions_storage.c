@@ -169,7 +169,12 @@ static const char *find_orphan(void)
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
         /* An interrupted expunge can leave an entry of the email index (docs/internals/email-index.md#entries-are-hints). */
         const bool may_stay = strcmp(tables[i], "emailbythread") == 0 && may_leave_orphans();
-        if (!may_stay && sim_cassandra_find_row_before(tables[i], sim_now() - ORPHAN_AGE, &row)) {
+        /* These have a TTL, and keep tombstones for only three hours, so a repair can bring rows back (docs/tasks/erasure.md). */
+        const bool may_return =
+            sim_cassandra_incomplete_until() > 0 &&
+            ph_bytes_has_word(PH_BYTES("textblock textindex viewsnapshot"), ph_bytes_str(tables[i]));
+        if (!may_stay && !may_return &&
+            sim_cassandra_find_row_before(tables[i], sim_now() - ORPHAN_AGE, &row)) {
             return sim_printf("a row of %s %s", tables[i], ph_buf_cstr(&row));
         }
     }
