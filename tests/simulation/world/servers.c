@@ -118,6 +118,7 @@ static bool is_needless_warning(const char *line)
         "transfer has account exports",        /* the files of an import */
         "error=unavailable reason=\"mailbox ", /* renamed during a delivery */
         "during the command",
+        "the user who sent the message was removed",
         "before it was sent to Cassandra",
         "timed out assigning a UID",
         "event=peer-unreachable"};
