@@ -83,6 +83,19 @@ int ph_user_adding_begin(struct ph_user_adding *adding)
     return PH_OK;
 }
 
+/* Reports whether keep_apart has given NAME its key. Otherwise no user was stored, and the name's present key is not a rival. */
+static bool is_kept_apart(const struct ph_account_job *job, struct ph_bytes name)
+{
+    struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
+    struct ph_unclaimed list[PH_UNCLAIMED_MAX];
+    const size_t count = ph_unclaimed_list(states, name, job->arena, list);
+    bool is_listed = false;
+    for (size_t i = 0; i < count; i++) {
+        is_listed |= ph_bytes_eq(list[i].key, ph_identity_key(states, name, job->arena));
+    }
+    return is_listed;
+}
+
 /* If the link fails before the new users have crossed it, another datacenter may yet give their names away. */
 int ph_user_adding_end(struct ph_user_adding *adding, int result)
 {
@@ -94,7 +107,10 @@ int ph_user_adding_end(struct ph_user_adding *adding, int result)
     }
     for (size_t i = 0; recorded == PH_OK && adding->is_unclaimed && i < adding->count; i++) {
         const struct ph_bytes name = adding->names[i];
-        if (adding->is_new[i] && ph_store_user_check(admin->db, name, NULL) != PH_ENOTFOUND) {
+        const bool may_be_stored =
+            result == PH_OK || !ph_name_claim_is_local(adding->claim) || is_kept_apart(&adding->job, name);
+        if (adding->is_new[i] && may_be_stored &&
+            ph_store_user_check(admin->db, name, NULL) != PH_ENOTFOUND) {
             recorded = ph_unclaimed_add(
                 admin->accounts, name,
                 ph_identity_key(ph_accounts_states(admin->accounts), name, adding->job.arena), &cause);
