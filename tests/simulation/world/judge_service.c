@@ -96,13 +96,15 @@ static bool may_have_lost_object(const struct sim_event *event)
     return false;
 }
 
-/* A delivery is deferred if the folder that a script has chosen disappears before it is stored. */
+/* A delivery is deferred if the folder that a script has chosen disappears before it is stored. A rename that was interrupted is
+ * not announced, so a server finds it only then. */
 static bool may_have_lost_folder(const struct sim_event *delivery, sim_set people)
 {
     const struct sim_event *other;
     for (size_t i = 0; (other = sim_event_at(i)) != NULL && other->start <= delivery->end; i++) {
         if ((other->kind == SIM_FOLDER_RENAME || other->kind == SIM_FOLDER_DELETION) &&
-            (other->people & people) != 0 && other->in_force > delivery->start &&
+            (other->people & people) != 0 &&
+            other->in_force > delivery->start - (other->outcome == SIM_UNKNOWN ? SIM_MINUTE : 0) &&
             strcmp(other->folder, "INBOX") != 0) {
             return true;
         }
