@@ -120,6 +120,25 @@ static int ask_once(struct asking *asking, unsigned count, ph_stmt_id stmt, stru
                            : ph_db_query_each(asking->store->db, reads, read_count, NULL, take, asking, err);
 }
 
+/* A later chunk is missing. That is damage, unless the first has gone too. */
+static int fail_missing(struct ph_cassandra_store *store, const struct ph_blob_reader *reader, uint32_t index,
+                        struct ph_error *err)
+{
+    char name[PH_BLOB_ID_TEXT_MAX + 1];
+    struct ph_rows *rows;
+    int result = ph_db_query(store->db, &rows, err, PH_STMT_CONTENT_GET_SURE,
+                             store->layout->key(&reader->id, name), ph_i64(0));
+    if (result == PH_OK) {
+        result = ph_rows_next(rows, err);
+        ph_rows_end(&rows);
+    }
+    if (result == 0) {
+        ph_blob_id_format(&reader->id, name);
+        return ph_fail(err, PH_EUNAVAILABLE, "content %s was deleted during the command", name);
+    }
+    return result == 1 ? ph_chunk_fail(err, reader, index, "it is missing") : result;
+}
+
 /* The chunks of ASKING, side by side: of one replica each and, where that has them not, of a quorum. PH_ENOTFOUND. */
 static int ask(struct asking *asking, unsigned count, struct ph_error *err)
 {
@@ -136,7 +155,7 @@ static int ask(struct asking *asking, unsigned count, struct ph_error *err)
             ph_blob_id_format(&asking->readers[i]->id, id);
             result = asking->indexes[i] == 0 ? ph_fail(err, PH_ENOTFOUND, "content %s: no such blob", id)
                      : is_certain
-                         ? ph_chunk_fail(err, asking->readers[i], asking->indexes[i], "it is missing")
+                         ? fail_missing(asking->store, asking->readers[i], asking->indexes[i], err)
                          : ph_fail(err, PH_EUNAVAILABLE,
                                    "content %s has not arrived completely from another datacenter", id);
         }
