@@ -38,7 +38,7 @@ void ph_change_row_settle(struct ph_change_log *log, const struct ph_change_row 
         /* In profile lwt, only an intent (intent.h), which is a repeated flag change, precedes the primary row. */
         if (has_more && (change.kind == PH_CHANGE_ADDED || change.kind == PH_CHANGE_EXPUNGED ||
                          (change.kind == PH_CHANGE_FLAGGED &&
-                          (change.is_repeat || log->mailboxes->caps.assigns_uids_on_read)))) {
+                          (change.is_repeat || !log->mailboxes->caps.has_conditional_copies)))) {
             ph_array_push(&items, (struct ph_news_item){.id = change.message});
         }
     }
