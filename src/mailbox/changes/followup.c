@@ -44,7 +44,7 @@ static int perform(struct ph_retry *retry, struct ph_error *err)
     } else if (followup->kind == PH_FOLLOWUP_REPLICATION) {
         PH_TRY(ph_changes_catch_up(log->mailboxes->db, followup->changes, followup->count, err));
     }
-    /* The user may have been renamed while the plan was under way. */
+    /* The user may have been renamed while the plan was running. */
     struct ph_uuid account = followup->account;
     PH_TRY(followup->count == 0 || followup->changes[0].kind == PH_CHANGE_RESET
                ? PH_OK

@@ -105,7 +105,7 @@ int ph_catalog_recover(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
 /* Does that for every mailbox of the store that the index lacks, including those that earlier releases have hidden. */
 int ph_catalog_recover_all(struct ph_mailboxes *mailboxes, size_t *out_count,
                            struct ph_error *err) PH_MUST_USE;
-/* Returns 1 if the mailbox ID was deleted with its account in the last 60 days, and nobody has it now. Otherwise 0, or an error. */
+/* Returns 1 if the mailbox ID was deleted with its account in the last 60 days, and has no owner now. Otherwise 0, or an error. */
 int ph_catalog_was_removed(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                            struct ph_error *err) PH_MUST_USE;
 /* Deletes a mailbox of an account that was removed, with its messages. */

@@ -154,7 +154,7 @@ struct sweep {
     struct ph_uuid ids[]; /* followed by the user and the owner */
 };
 
-/* Returns 1 if the mailbox ID of the removed USER is nobody's. One with an own row, and the INBOX that the name derives now, may be
+/* Returns 1 if the mailbox ID of the removed USER has no owner. One with an own row, and the INBOX that the name derives now, may be
  * the next user's. */
 static int is_ownerless(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *id,
                         struct ph_error *err)

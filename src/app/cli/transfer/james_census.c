@@ -280,7 +280,7 @@ static int compare_mailbox(struct census *c, const char *id, json_int_t wanted)
                             ph_arena_strdup(&c->arena, row.user)),
             ph_arena_printf(&c->arena,
                             "imapUidTable has %s, but the target has %lld; run `posthouse check "
-                            "--repair` on the source. --accept-incomplete leaves those messages behind",
+                            "--repair` on the source. --accept-incomplete omits those messages",
                             PH_PLURAL((uint64_t)wanted, "message"), (long long)listed));
     }
     return PH_OK;
