@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Compares the target of `store migrate` with the rows of a James keyspace. It reads those with plain CQL, so it also finds what the
+ * Compares the target of `store migrate` with the rows of a James keyspace. It reads all but messages with plain CQL, so it also finds what the
  * copy has not understood.
  *
  * Threads: one. Blocking: it scans imapUidTable, and lists every mailbox of the target.
