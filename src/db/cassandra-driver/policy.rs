@@ -180,12 +180,13 @@ impl RetryPolicy for Again {
     }
 }
 
-/// What was already tried again, once each.
+/// What was already tried again.
 #[derive(Default)]
 struct Was {
     unavailable: bool,
     timeout: bool,
     failure: bool,
+    unprepared: u8,
 }
 
 struct Attempts {
@@ -265,8 +266,16 @@ pub fn is_surely_not_done(error: &RequestAttemptError) -> bool {
     }
 }
 
+const UNPREPARED_RETRIES: u8 = 8;
+
 fn decide(was: &mut Was, error: &RequestAttemptError, is_idempotent: bool, is_serial: bool) -> RetryDecision {
     let next = RetryDecision::RetryNextTarget(None);
+    // The crate prepares a forgotten statement again, but only once. A schema change, or another client that prepares the
+    // same text (CASSANDRA-17401), can evict it again before it runs.
+    if matches!(error, RequestAttemptError::DbError(DbError::Unprepared { .. }, _)) {
+        was.unprepared = was.unprepared.saturating_add(1);
+        return if was.unprepared <= UNPREPARED_RETRIES { RetryDecision::RetrySameTarget(None) } else { next };
+    }
     if is_serial || error::is_for_tombstones(error) {
         return RetryDecision::DontRetry;
     }
@@ -364,6 +373,17 @@ mod tests {
         assert_eq!(decide(&mut was, &unavailable(), false, false), NO);
         assert_eq!(decide(&mut was, &answered(DbError::IsBootstrapping), false, false), NEXT);
         assert_eq!(decide(&mut was, &answered(DbError::SyntaxError), true, false), NO);
+    }
+
+    #[test]
+    fn an_evicted_statement_is_retried_on_its_node_and_then_on_the_next() {
+        let evicted = answered(DbError::Unprepared { statement_id: Default::default() });
+        let mut was = Was::default();
+        for _ in 0..UNPREPARED_RETRIES {
+            assert_eq!(decide(&mut was, &evicted, false, true), RetryDecision::RetrySameTarget(None));
+        }
+        assert_eq!(decide(&mut was, &evicted, false, true), NEXT);
+        assert!(is_surely_not_done(&evicted));
     }
 
     #[test]
