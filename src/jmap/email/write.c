@@ -424,15 +424,27 @@ static int leave_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_chang
     return result;
 }
 
+static bool is_in_all_added(const struct ph_jmap_change *change, const struct ph_email *email)
+{
+    bool is_in_all = true;
+    for (size_t i = 0; is_in_all && i < change->added_count; i++) {
+        is_in_all = is_in(email, change->added[i]);
+    }
+    return is_in_all;
+}
+
 int ph_jmap_catch_up(struct ph_jmap_call *call, const struct ph_jmap_change *change, struct ph_email *emails,
                      size_t count)
 {
     bool has_caught_up = false;
-    for (size_t from = 0; from < change->removed_count; from++) {
+    for (size_t at = 0; at < change->removed_count + change->added_count; at++) {
+        const bool is_removed = at < change->removed_count;
+        const struct ph_mailbox *mailbox =
+            is_removed ? change->removed[at] : change->added[at - change->removed_count];
         struct ph_news_item *items = ph_arena_alloc(&call->arena, (count + 1) * sizeof *items);
-        struct ph_unfinished write = {change->removed[from]->id, items};
+        struct ph_unfinished write = {mailbox->id, items};
         for (size_t i = 0; i < count; i++) {
-            if (!is_in(&emails[i], change->removed[from])) {
+            if (is_removed ? !is_in(&emails[i], mailbox) : is_in_all_added(change, &emails[i])) {
                 items[write.count++] = (struct ph_news_item){emails[i].id};
             }
         }

@@ -38,8 +38,8 @@ struct ph_jmap_change {
 /* What else stands in PATCH has to be as it is: EMAILS are looked at for that. */
 int ph_jmap_take_change(struct ph_jmap_call *call, const json_t *patch, struct ph_email *emails, size_t count,
                         struct ph_jmap_change *out_change, struct ph_jmap_refusal *out_refusal) PH_MUST_USE;
-/* If CHANGE takes a message out of a mailbox that it is not in, the client may have seen part of an earlier move. This
- * completes that move, and reads EMAILS again. */
+/* If CHANGE takes a message out of a mailbox that it is not in, or adds it only to mailboxes that have it, the client may
+ * have seen part of an earlier copy or move. This completes that, and reads EMAILS again. */
 int ph_jmap_catch_up(struct ph_jmap_call *call, const struct ph_jmap_change *change, struct ph_email *emails,
                      size_t count) PH_MUST_USE;
 /* Whether the rights to all mailboxes that it touches allow it (RFC 8621 section 2, myRights); to be asked before anything is done. CHANGE NULL: that the

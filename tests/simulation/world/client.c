@@ -140,8 +140,9 @@ const struct sim_event *sim_client_change(struct sim_client *client, struct sim_
     events[0]->start = listing != NULL ? listing->start : events[0]->start;
     client->may_have_done_nothing = false;
     enum sim_outcome outcome = client->protocol->change(client, &change);
-    if (outcome == SIM_REFUSED && change.kind == SIM_MOVE && strstr(client->reply, "[INUSE]") != NULL) {
-        /* If the target is deleted during a MOVE, the source stays. The copy may bring the target back. */
+    if (outcome == SIM_REFUSED && (change.kind == SIM_MOVE || change.kind == SIM_DUPLICATE) &&
+        strstr(client->reply, "[INUSE]") != NULL) {
+        /* If the target is deleted during a COPY or MOVE, the source stays. The copy may bring the target back. */
         outcome = SIM_DONE;
         client->may_have_done_nothing = true;
     }
