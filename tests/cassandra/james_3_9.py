@@ -63,8 +63,8 @@ class James(james_3_8.James):
         self.run("INSERT INTO .schemaversion (key, value) VALUES (now(), 15)")
         self.run("INSERT INTO .domains (domain) VALUES (%s)", DOMAIN)
 
-    def new_user(self):
-        user = f"{uuid.uuid4().hex[:8]}@{DOMAIN}"
+    def new_user(self, user=None):
+        user = user or f"{uuid.uuid4().hex[:8]}@{DOMAIN}"
         digest = base64.b64encode(hashlib.sha512(f"{user}{PASSWORD}".encode()).digest()).decode()
         self.run("INSERT INTO .user (name, realname, passwd, algorithm) VALUES (%s, %s, %s, 'SHA-512/salted')", user, user, digest)
         self.mailbox = self.add_mailbox(user, "INBOX")

@@ -2,6 +2,7 @@
 """Posthouse on the tables and rows of James 3.9: scripts, quotas, the settings that change what is stored, and `store migrate`."""
 
 import contextlib
+import imaplib
 import json
 import os
 import smtplib
@@ -13,7 +14,7 @@ from one_node import DOMAIN, on_cassandra
 from support.account import Account
 from support.posthouse import Server
 from support.process import until
-from support.store_migration import migrate, store
+from support.store_migration import migrate, refusal, store
 
 pytestmark = pytest.mark.extended
 FILING = 'require "fileinto";\r\nfileinto "Work";\r\n'
@@ -74,6 +75,13 @@ def accepted(account, count):
 def messages_in(server, user, folder):
     shown = json.loads(server.cli("--json", "mailbox", "list", user).stdout)
     return next(mailbox["messages"] for mailbox in shown if mailbox["name"] == folder)
+
+
+def login(server, user):
+    client = imaplib.IMAP4(*server.address("imap"))
+    client.login(user, PASSWORD)
+    assert client.select("INBOX")[0] == "OK"
+    return client
 
 
 def findings(server):
@@ -169,6 +177,8 @@ def test_no_message_of_james_is_replaced_with_an_increment(james, beside):
     with beside().start() as server:
         assert accepted(Account(server, user, PASSWORD), 1) == 0
         assert "uid.modseq.increment" in server.log_text()
+        with login(server, user) as client:
+            assert client.store("1", "+FLAGS", "\\Seen")[0] == "NO"
         assert any("up to 5 above their counters" in what for what in findings(server))
     assert james.messages() == list(zip((6, 7, 8), theirs, strict=True))
 
@@ -236,3 +246,34 @@ def test_store_migrate_copies_and_compares(james, beside, stack):
     assert result["compared"] == {kind: {"source": count, "target": count} for kind, count in counts.items()}
     assert accepted(Account(target.start(), user, PASSWORD), 3) == 1
     assert (messages_in(target, user, "INBOX"), messages_in(target, user, "Work")) == (3, 1)
+
+
+def test_store_migrate_does_not_complete_with_what_works_only_in_james(james, beside, stack, tmp_path):
+    empty(james)
+    james.increment = 1000
+    emptied = james.new_user()
+    james.append(letter(1))
+    for table in ("messageIdTable", "imapUidTable", "messageV3"):
+        james.run(f"TRUNCATE .{table}")
+    james.new_user("carl")
+    james.append(letter(2))
+    james.run("INSERT INTO .rrt (user, domain, mapping) VALUES ('sales', %s, %s)", DOMAIN, emptied)
+    james.run("UPDATE .user SET authorized_users = {'carl'} WHERE name = %s", emptied)
+    source, target = beside(), store(stack, NO_WARNINGS | {"mailboxes": {"separator": "."}})
+    problems = ["the user carl: a name without a domain", f"the mapping sales@{DOMAIN} -> {emptied}: it has no effect",
+                "the mailbox INBOX of carl: its UIDs are above its counter"]  # fmt: skip
+    for _ in range(2):
+        said = refusal(source, target)
+        assert all(problem in said for problem in problems) and "not copied: the delegations" in said, said
+
+    james.run("TRUNCATE .rrt")
+    source = beside(james_uid_increment=1000)
+    source.cli("export", "carl", tmp_path / "carl")
+    result = migrate(source, target, "--accept-incomplete")
+    assert result["complete"] and [problem["where"] for problem in result["problems"]] == ["the user carl"]
+    target.user_add(f"carl@{DOMAIN}", PASSWORD)
+    target.cli("import", f"carl@{DOMAIN}", tmp_path / "carl")
+    with login(target.start(), f"carl@{DOMAIN}") as client:
+        assert client.uid("SEARCH", "ALL")[1] == [b"1001"]
+    with login(target, emptied) as client:
+        assert int(client.response("UIDNEXT")[1][0]) > 1001

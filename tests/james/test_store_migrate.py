@@ -15,12 +15,13 @@ from support.account import Account
 from support.james import James
 from support.managesieve import ManageSieve, literal
 from support.process import until
-from support.store_migration import letter, migrate, store
+from support.store_migration import letter, migrate, refusal, store
 
 SCRIPT = b'require "fileinto";\r\nif header :is "subject" "filed" { fileinto "Work"; }'
 FOLDERS = ["Work", "Entw&APw-rfe", "a:b:c"]
 VACATION = {"enabled": True, "subject": "Away", "textBody": "Back soon"}
 PERIOD = {"fromDate": "2020-01-01T00:00:00Z", "toDate": "2090-02-01T00:00:00Z"}
+REGEX_MAPPING = f"/mappings/regex/old@{DOMAIN}/targets/"
 
 
 def login(server, user):
@@ -51,7 +52,7 @@ def fill(james, user):
         client.ok(b'PUTSCRIPT "spare"', literal(b"keep;"))
         client.ok(b'SETACTIVE "main"')
     james.admin("POST", f"/vacation/{user}", VACATION | PERIOD)
-    james.admin("POST", f"/mappings/regex/old@{DOMAIN}/targets/" + urllib.parse.quote(f".*:{user}", safe=""))
+    james.admin("POST", REGEX_MAPPING + urllib.parse.quote(f".*:{user}", safe=""))
 
 
 def settings(server, user):
@@ -74,6 +75,9 @@ def test_mail_subscriptions_scripts_and_vacations_leave_james(node, tmp_path):
         first_pass = source.cli("store", "migrate", "--to", target.config_path, timeout=600)
         assert f"the mapping old@{DOMAIN} ".encode() in first_pass.stderr
         source.stop()
+        assert f"the mapping old@{DOMAIN} " in refusal(source, target)
+        james.start().admin("DELETE", REGEX_MAPPING + urllib.parse.quote(f".*:{user}", safe=""))
+        james.stop()
         assert migrate(source, target, "--verify")["complete"]
 
         account = Account(target.start(), user, PASSWORD)

@@ -4,10 +4,9 @@
  * users. To prevent that, each user gets a regex mapping that matches no address and therefore rewrites nothing.
  */
 #include "account/accounts-private.h"
+#include "account/mapping/james_mappings.h"
 #include "base/local.h"
 #include "store/account/mapping.h"
-
-static const char EXEMPTION[] = "regex:^$:exempt-from-catch-all";
 
 struct change {
     struct ph_accounts *accounts;
@@ -18,7 +17,7 @@ struct change {
 static int change_user(struct ph_bytes user, void *ctx)
 {
     const struct change *change = ctx;
-    struct ph_mapping_row row = {.mapping = ph_bytes_str(EXEMPTION)};
+    struct ph_mapping_row row = {.mapping = PH_BYTES(PH_JAMES_EXEMPTION)};
     if (!ph_address_split(user, &row.user, &row.domain)) {
         return PH_OK;
     }

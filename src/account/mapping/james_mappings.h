@@ -18,6 +18,9 @@
 
 #include "account/accounts.h"
 
+/* Matches no address. It keeps James from giving a user's mail to a catch-all. */
+#define PH_JAMES_EXEMPTION "regex:^$:exempt-from-catch-all"
+
 enum ph_james_mapping_kind {
     PH_JAMES_MAPPING_ADDRESS,
     PH_JAMES_MAPPING_ALIAS,

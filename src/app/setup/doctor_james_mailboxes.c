@@ -51,7 +51,8 @@ static void check_counters(struct ph_doctor_james *james)
         ph_doctor_wrong(
             james->doctor,
             "Posthouse defers new mail for such a mailbox, because it would replace James's messages.",
-            "set cassandra.james_uid_increment to uid.modseq.increment in James's cassandra.properties",
+            "set cassandra.james_uid_increment to uid.modseq.increment in James's cassandra.properties; "
+            "if they are equal already, raise both to this number",
             "James's UIDs are up to %lld above their counters, but cassandra.james_uid_increment is %u",
             (long long)counters.distance, section->james_uid_increment);
     }

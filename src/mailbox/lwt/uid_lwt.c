@@ -72,11 +72,17 @@ static void attempted(struct ph_plan *plan, int result, void *ctx)
     pthread_mutex_unlock(attempt->lock);
 }
 
-/* With uid.modseq.increment, James's UIDs are above its counter, and the next ones would replace its messages. */
-static int check_counter(struct lwt_uids *uids, const struct ph_uuid *mailbox, uint64_t counter,
+/* With uid.modseq.increment, James's numbers are above its counters. The next UIDs would replace its messages, and the next
+ * MODSEQs would hide changes. */
+static int check_counter(struct lwt_uids *uids, const struct ph_uuid *mailbox, const struct aim *aim,
                          struct ph_error *err)
 {
+    uint64_t counter = aim->from;
     uint64_t excess = 0;
+    bool exists;
+    if (aim->counter != PH_COUNTER_UID) {
+        PH_TRY(ph_store_counter_get(uids->db, PH_COUNTER_UID, mailbox, &counter, &exists, err));
+    }
     PH_TRY(ph_store_uid_excess(uids->db, mailbox, counter, &excess, err));
     return excess == 0 ? PH_OK
                        : ph_fail(err, PH_EUNAVAILABLE,
@@ -160,9 +166,8 @@ static int reach(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct ai
             pause_before(uids, attempt - 1);
         }
         int result = read_counters(uids, mailbox, aims, count, err);
-        if (result == PH_OK && attempt == 0 && aims[0].counter == PH_COUNTER_UID &&
-            ph_db_traits(uids->db)->is_shared) {
-            result = check_counter(uids, mailbox, aims[0].from, err);
+        if (result == PH_OK && attempt == 0 && ph_db_traits(uids->db)->is_shared) {
+            result = check_counter(uids, mailbox, &aims[0], err);
         }
         if (result == PH_OK) {
             result = set_counters(uids, mailbox, aims, count, err);

@@ -216,8 +216,8 @@ static int check_pair(struct ph_migration *m, const struct ph_value *source, con
     }
     if (source[PH_IS_SEPARATOR].i64 != target[PH_IS_SEPARATOR].i64) {
         return ph_fail(m->err, PH_EINVALID,
-                       "the stores have different hierarchy separators: create the target with "
-                       "mailboxes.separator \"%c\"",
+                       "the stores have different hierarchy separators, and a store cannot change its own: "
+                       "use a new target with mailboxes.separator \"%c\"",
                        (char)source[PH_IS_SEPARATOR].i64);
     }
     if (checkpoint->state == PH_MIGRATION_NONE) {

@@ -99,6 +99,9 @@ struct ph_migration_options {
 int ph_migration_run(const struct ph_migration_options *options, struct ph_migration_counts *out_counts,
                      struct ph_error *err) PH_MUST_USE;
 
+/* Reports whether a stored MAPPING is of a kind that applies only in a keyspace shared with James. */
+bool ph_migration_mapping_needs_james(struct ph_bytes mapping);
+
 /* ---- The target's state ---- */
 
 /* To be called before a server uses DB. PH_EINVALID: a migration into DB is unfinished. Otherwise no pass can follow. */

@@ -3,6 +3,7 @@
  * The tables that are copied row by row. tests/cli/test_store_migrate.py accounts for every table of both engines.
  */
 #include "account/mapping/groups.h"
+#include "account/mapping/james_mappings.h"
 #include "auth/credential/user_tokens.h"
 #include "base/local.h"
 #include "db/statement_ids.h"
@@ -35,19 +36,26 @@ static int put_user(struct ph_migration *m, const struct ph_uuid *mailbox, const
     return PH_OK;
 }
 
+bool ph_migration_mapping_needs_james(struct ph_bytes mapping)
+{
+    return !ph_bytes_starts(mapping, PH_BYTES("alias:")) && !ph_bytes_starts(mapping, PH_BYTES("group:")) &&
+           !ph_bytes_starts(mapping, PH_BYTES("forward:")) &&
+           !ph_bytes_starts(mapping, PH_BYTES("domainAlias:")) &&
+           !ph_bytes_eq(mapping, PH_BYTES("discard:")) &&
+           !ph_bytes_eq(mapping, PH_BYTES(PH_MAPPING_STORED_USERS)) &&
+           !ph_bytes_eq(mapping, PH_BYTES(PH_JAMES_EXEMPTION));
+}
+
 static int put_mapping(struct ph_migration *m, const struct ph_uuid *mailbox, const struct ph_value *row,
                        struct ph_plan *plan)
 {
     (void)mailbox;
     const struct ph_bytes mapping = row[2].bytes;
-    if (!ph_bytes_starts(mapping, PH_BYTES("alias:")) && !ph_bytes_starts(mapping, PH_BYTES("group:")) &&
-        !ph_bytes_starts(mapping, PH_BYTES("forward:")) &&
-        !ph_bytes_starts(mapping, PH_BYTES("domainAlias:")) && !ph_bytes_eq(mapping, PH_BYTES("discard:")) &&
-        !ph_bytes_eq(mapping, PH_BYTES(PH_MAPPING_STORED_USERS))) {
+    if (ph_migration_mapping_needs_james(mapping)) {
         m->options->warning(m->options->ctx,
                             ph_arena_printf(plan->arena,
                                             "the mapping %.*s@%.*s -> %.*s applies only in a keyspace shared "
-                                            "with James: replace it with an alias",
+                                            "with James: replace it with an alias or a forward, or remove it",
                                             (int)row[0].bytes.len, (const char *)row[0].bytes.ptr,
                                             (int)row[1].bytes.len, (const char *)row[1].bytes.ptr,
                                             (int)mapping.len, (const char *)mapping.ptr));

@@ -98,7 +98,7 @@ int ph_store_increment_check(struct ph_db *db, struct ph_error *err)
                : ph_fail(
                      err, PH_EINVALID,
                      "James's UIDs are up to %llu above their counters: set cassandra.james_uid_increment "
-                     "to its uid.modseq.increment",
+                     "to its uid.modseq.increment. If they are equal already, raise both to that number",
                      (unsigned long long)sample.excess + ph_db_james_increment(db));
 }
 

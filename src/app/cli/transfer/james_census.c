@@ -15,6 +15,7 @@
 #include "store/account/quota_limit.h"
 #include "store/account/user.h"
 #include "store/cluster/walk.h"
+#include "store/mailbox/counter.h"
 #include "store/mailbox/path.h"
 #include "store/message/view.h"
 
@@ -32,6 +33,7 @@ struct census {
     struct ph_cli_pass *pass;
     struct ph_app_reader *reader;
     struct ph_db *source;
+    bool has_counters; /* the source's UIDs are not random */
     struct ph_migration_store target;
     struct ph_arena arena; /* of one row */
     struct tally scripts, quotas, rules, messages;
@@ -68,7 +70,27 @@ static int scan(struct census *c, const char *table, const char *columns, ph_app
     return c->result;
 }
 
-/* ---- Scripts and rules ---- */
+/* ---- Users, scripts and rules ---- */
+
+/* James has such users without virtual hosting. A name with "#" is a hidden account. */
+static void check_domain(struct census *c, const char *user)
+{
+    if (user[0] != '\0' && strpbrk(user, "@#") == NULL) {
+        ph_cli_pass_report(
+            c->pass, ph_arena_printf(&c->arena, "the user %s", user),
+            "a name without a domain works only in a keyspace shared with James. Export the user's mail from the source, "
+            "finish with --accept-incomplete, and import it into a new account before the target accepts mail");
+    }
+}
+
+static bool take_user(json_t *row, void *ctx)
+{
+    struct census *c = ctx;
+    ph_arena_reset(&c->arena);
+    check_domain(c, ph_json_text_or_empty(row, "name"));
+    c->ownerless += json_array_size(json_object_get(row, "authorized_users")) > 0 ? 1 : 0;
+    return true;
+}
 
 static int stop_at_first(const struct ph_mailbox_row *row, void *ctx)
 {
@@ -140,8 +162,15 @@ static bool take_rule(json_t *row, void *ctx)
                                             compare_mapping, &mapping, c->err);
     c->result = result < 0 ? result : PH_OK;
     ph_arena_reset(&c->arena);
-    count(c, &c->rules, result == 1,
-          ph_arena_printf(&c->arena, "the mapping %s@%s -> %s", user, domain, text));
+    const char *what = ph_arena_printf(&c->arena, "the mapping %s@%s -> %s", user, domain, text);
+    if (ph_migration_mapping_needs_james(mapping)) {
+        c->rules.source++;
+        ph_cli_pass_report(
+            c->pass, what,
+            "it has no effect in the target. In James, replace it with an alias or a forward, or remove it");
+    } else {
+        count(c, &c->rules, result == 1, what);
+    }
     return c->result == PH_OK;
 }
 
@@ -258,6 +287,23 @@ static int count_listed(const struct ph_message_viewed *message, void *ctx, stru
     return PH_OK;
 }
 
+/* With too low a counter, the target would assign the UIDs of expunged messages again, also in the emptied mailboxes. */
+static int check_counter(struct census *c, const struct ph_uuid *mailbox, const char *what)
+{
+    uint64_t counter = 0;
+    uint64_t excess = 0;
+    bool exists;
+    PH_TRY(ph_store_counter_get(c->source, PH_COUNTER_UID, mailbox, &counter, &exists, c->err));
+    PH_TRY(ph_store_uid_excess(c->source, mailbox, counter, &excess, c->err));
+    if (excess > 0) {
+        ph_cli_pass_report(
+            c->pass, what,
+            "its UIDs are above its counter: set the source's cassandra.james_uid_increment to James's "
+            "uid.modseq.increment");
+    }
+    return PH_OK;
+}
+
 static int compare_mailbox(struct census *c, const char *id, json_int_t wanted)
 {
     struct ph_mailbox_row row = {0};
@@ -273,17 +319,19 @@ static int compare_mailbox(struct census *c, const char *id, json_int_t wanted)
     PH_TRY(ph_store_message_view(c->target.db, &row.id, 0, count_listed, &listed, c->err));
     c->messages.source += wanted;
     c->messages.target += listed < wanted ? listed : wanted;
+    const char *user = ph_arena_strdup(&c->arena, row.user);
+    const char *what =
+        ph_arena_printf(&c->arena, "the mailbox %s of %s", ph_arena_strdup(&c->arena, row.name), user);
+    check_domain(c, user); /* a user from LDAP has no row */
     if (listed < wanted) {
         ph_cli_pass_report(
-            c->pass,
-            ph_arena_printf(&c->arena, "the mailbox %s of %s", ph_arena_strdup(&c->arena, row.name),
-                            ph_arena_strdup(&c->arena, row.user)),
+            c->pass, what,
             ph_arena_printf(&c->arena,
                             "imapUidTable has %s, but the target has %lld; run `posthouse check "
                             "--repair` on the source. --accept-incomplete omits those messages",
                             PH_PLURAL((uint64_t)wanted, "message"), (long long)listed));
     }
-    return PH_OK;
+    return c->has_counters ? check_counter(c, &row.id, what) : PH_OK;
 }
 
 static int compare_messages(struct census *c)
@@ -329,6 +377,12 @@ static void name_other_tables(struct census *c)
 
 static int compare(struct census *c)
 {
+    PH_TRY(scan(c, "user",
+                ph_app_reader_has(c->reader, "user", "authorized_users") ? "name, authorized_users" : "name",
+                take_user));
+    if (c->ownerless > 0) {
+        note_not_copied(c, "user", "the delegations");
+    }
     PH_TRY(scan(c, "sieve", "user_name, script_name, script_content", take_script));
     if (c->ownerless > 0) {
         note_not_copied(
@@ -356,6 +410,7 @@ int ph_cli_james_census(struct ph_cli_pass *pass, const struct ph_config *source
 {
     struct census c = {.pass = pass,
                        .source = ph_channel_admin(pass->source)->db,
+                       .has_counters = source->root->cassandra.profile == PH_CONFIG_PROFILE_LWT,
                        .target = ph_cli_pass_target(pass),
                        .err = err};
     int result = ph_app_reader_open(source, &c.reader, err);
