@@ -7,7 +7,7 @@ import random
 import re
 
 import measure
-from cluster_james import Comparison, Figures, Target, started
+from cluster_james import Comparison, Figures, Target, started, until_steady
 from cluster_run import await_quiet
 
 from support.cassandra import Node
@@ -46,8 +46,9 @@ def deliver(comparison: Comparison, target: Target, sizes: list[int], count: int
 
 def compare(comparison: Comparison, targets: list[Target], options: argparse.Namespace) -> Figures:
     sizes, count = mix_sizes(), options.ciphertext * 100
-    for target in targets:  # warms up Java
-        deliver(comparison, target, [10], 100 * options.warm_up)
+    until_steady(lambda: comparison.rate(targets[0], ciphertext=10, seconds=max(1, options.warm_up // 6)))
+    for target in targets:
+        deliver(comparison, target, [10], 10 * count)
         deliver(comparison, target, sizes, count)
     before = {target.title: stored_bytes(comparison.node, target.keyspace) for target in targets}
     rounds: dict[str, list[Figures]] = {target.title: [] for target in targets}
@@ -67,5 +68,5 @@ def compare(comparison: Comparison, targets: list[Target], options: argparse.Nam
 
 
 def run(options: argparse.Namespace, directory: pathlib.Path, binaries: pathlib.Path) -> Figures:
-    with started(options, directory, binaries, CONNECTIONS) as (comparison, (james, _, *others)):  # each keyspace once
-        return compare(comparison, [james, *others], options)
+    with started(options, directory, binaries, CONNECTIONS) as (comparison, targets):
+        return compare(comparison, targets, options)

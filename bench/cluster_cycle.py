@@ -7,7 +7,7 @@ import sys
 import time
 
 import measure
-from cluster_james import Comparison, Figures, Target, started
+from cluster_james import Comparison, Figures, Target, started, until_steady
 from cluster_run import MESSAGE_BYTES, USERS
 
 # The quiet seconds that end each step. Posthouse's last work on a deletion starts five seconds after it.
@@ -31,9 +31,7 @@ def await_background(comparison: Comparison, target: Target, seconds: int) -> No
     raise RuntimeError(f"{target.title}: the background work did not end")
 
 
-def step(comparison: Comparison, target: Target, work: str, count: int) -> Figures:
-    """Returns the totals of the step and of the background work that it causes, and their duration."""
-    before = comparison.totals(target) | {"seconds": time.monotonic()}
+def load(comparison: Comparison, target: Target, work: str, count: int) -> Figures:
     if work == "deliver":
         options = {"size": MESSAGE_BYTES, "count": count, "reset": 1, "first": comparison.first}
         comparison.first += count
@@ -42,8 +40,15 @@ def step(comparison: Comparison, target: Target, work: str, count: int) -> Figur
         result = comparison.load(work, target.ports["pop3"], connections=comparison.connections)
     if result["messages"] != count:
         raise RuntimeError(f"{target.title}: {work} handled {result['messages']} of {count} messages: {result['refusals']}")
-    await_background(comparison, target, QUIET_SECONDS[work])
     print(f"{target.title}: {work} in {result['seconds']:.1f} s", file=sys.stderr, flush=True)
+    return result
+
+
+def step(comparison: Comparison, target: Target, work: str, count: int) -> Figures:
+    """Returns the totals of the step and of the background work that it causes, and their duration."""
+    before = comparison.totals(target) | {"seconds": time.monotonic()}
+    load(comparison, target, work, count)
+    await_background(comparison, target, QUIET_SECONDS[work])
     return {key: value - before[key] for key, value in (comparison.totals(target) | {"seconds": time.monotonic()}).items()}
 
 
@@ -63,8 +68,9 @@ def run(options: argparse.Namespace, directory: pathlib.Path, binaries: pathlib.
     count = options.cycle * USERS
     with started(options, directory, binaries, options.james_connections) as (comparison, (james, *_, ours)):
         targets = [james, ours]
-        for target in targets:  # warms up Java
-            cycle(comparison, target, 2 * count)
+        until_steady(lambda: 1 / sum(load(comparison, james, work, 2 * count)["seconds"] for work in QUIET_SECONDS))
+        await_background(comparison, james, QUIET_SECONDS["delete"])
+        cycle(comparison, ours, 2 * count)
         rounds: dict[str, list[Figures]] = {target.title: [] for target in targets}
         for number in range(options.rounds):
             for target in targets[::-1] if number % 2 else targets:

@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The part of bench/cluster that gives Apache James and Posthouse the same LMTP load, in turn, on one Cassandra node."""
+"""The part of bench/cluster that gives Posthouse and the fastest form of Apache James the same LMTP load on one Cassandra node."""
 
 import argparse
 import collections
 import contextlib
 import dataclasses
+import functools
 import json
 import pathlib
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import measure
@@ -22,7 +23,19 @@ from support.cluster import open_session
 from support.james import CASSANDRA_VERSION, James
 
 DATACENTER = "dc1"
+FASTEST_FORM = "random"
+STEADY_GAIN, WARM_UP_ROUNDS_MAX = 1.05, 30
 Figures = dict[str, Any]
+
+
+def until_steady(speed: Callable[[], float]) -> list[float]:
+    """Runs rounds until the last two are at most 5% faster than the best before them. Returns the speed of each round."""
+    speeds = [speed(), speed()]
+    while len(speeds) < WARM_UP_ROUNDS_MAX:
+        speeds.append(speed())
+        if max(speeds[-2:]) <= STEADY_GAIN * max(speeds[:-2]):
+            return speeds
+    raise RuntimeError(f"the warm-up did not become steady: {speeds}")
 
 
 @dataclasses.dataclass
@@ -41,7 +54,6 @@ def posthouse_on(node: Node, directory: pathlib.Path, binaries: pathlib.Path, ke
     settings["store"] = {"engine": "cassandra"}
     settings["cassandra"] = {"contact_points": [f"{node.address}:{node.port}"], "local_datacenter": DATACENTER,
                              "keyspace": keyspace, **cassandra}  # fmt: skip
-    settings["pop3"] = {"james_uidls": cassandra["profile"] == "lwt"}
     server.config.write_text(yaml.safe_dump(settings), encoding="utf-8")
     return server
 
@@ -51,24 +63,22 @@ def schema(server: Any, *words: str) -> None:
 
 
 def start_targets(stack: contextlib.ExitStack, node: Node, directory: pathlib.Path, binaries: pathlib.Path) -> list[Target]:
-    """Starts James, Posthouse on James's keyspace, and Posthouse on two keyspaces of other profiles."""
-    james = stack.enter_context(James(directory / "james-server", node, "james", is_measured=True))
+    """Starts James, and Posthouse in its two profiles without lightweight transactions."""
+    james = stack.enter_context(James(directory / "james-server", node, "james", is_measured=True, form=FASTEST_FORM))
     james.domain_add(servers.DOMAIN)
     for number in range(USERS):
         james.user_add(f"user{number}@{servers.DOMAIN}", servers.PASSWORD)
     targets = [Target("James", "james", james.process.pid, james.ports)]
     for title, keyspace, profile, is_shared in (
-        ("Posthouse, James's keyspace, `lwt`", "james", "lwt", True),
         ("Posthouse, shared keyspace, `lwt-free`", "shared", "lwt-free", True),
         ("Posthouse, own keyspace, `deferred`", "own", "deferred", False),
     ):
         server = posthouse_on(node, directory, binaries, keyspace, profile=profile, shared_with_james=is_shared)
-        schema(server, *(["upgrade"] if keyspace == "james" else ["create", "--replication", f"{DATACENTER}=1"]))
+        schema(server, "create", "--replication", f"{DATACENTER}=1")
         stack.callback(server.stop)
         server.start()
-        if keyspace != "james":
-            server.add_domain()
-            server.add_users("user", USERS)
+        server.add_domain()
+        server.add_users("user", USERS)
         targets.append(Target(title, keyspace, server.process.pid, server.ports))
     return targets
 
@@ -110,10 +120,15 @@ class Comparison:
         print(f"{target.title}: {result['done']} in {result['seconds']:.1f} s, {result['refused']} refused", file=sys.stderr, flush=True)
         return result
 
+    def rate(self, target: Target, **options: object) -> float:
+        result = self.deliver(target, **options)
+        return float(result["done"] / result["seconds"])
+
     def count_stored(self, targets: list[Target]) -> int:
         """Counts over POP3, and fails if a keyspace has fewer messages than were accepted for it."""
         total = 0
-        for keyspace, target in {target.keyspace: target for target in targets}.items():
+        for target in targets:
+            keyspace = target.keyspace
             stored = int(self.load("stat", target.ports["pop3"], connections=4)["messages"])
             if stored < self.accepted[keyspace]:
                 raise RuntimeError(f"keyspace {keyspace}: {self.accepted[keyspace]} mails were accepted, but POP3 lists {stored}")
@@ -138,11 +153,12 @@ def started(
 
 def run(options: argparse.Namespace, directory: pathlib.Path, binaries: pathlib.Path) -> Figures:
     with started(options, directory, binaries, options.james_connections) as (comparison, targets):
-        for target in targets:  # James needs the longest warm-up, because its own code is compiled too
-            comparison.deliver(target, seconds=max(1, options.warm_up // (1 if target is targets[0] else 6)))
+        warm_up = until_steady(functools.partial(comparison.rate, targets[0], seconds=options.james))
+        for target in targets[1:]:
+            comparison.deliver(target, seconds=options.james)
         rounds: dict[str, list[Figures]] = {target.title: [] for target in targets}
         for number in range(options.rounds):
             for target in targets[::-1] if number % 2 else targets:
                 await_quiet(comparison.node)
                 rounds[target.title].append(comparison.deliver(target, seconds=options.james))
-        return {"rounds": rounds, "accepted": comparison.accepted.total(), "stored": comparison.count_stored(targets)}
+        return {"rounds": rounds, "warm_up": warm_up, "accepted": comparison.accepted.total(), "stored": comparison.count_stored(targets)}

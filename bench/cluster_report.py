@@ -3,6 +3,7 @@
 
 import statistics
 
+import cluster_founding_report
 import report
 from report import markdown, number
 
@@ -142,7 +143,7 @@ def throttled_table(results: dict) -> str:
 
 def failures(results: dict) -> list[str]:
     """Returns what went wrong in the load test. Profile lwt is expected to refuse mail, so only its integrity counts."""
-    found = []
+    found = cluster_founding_report.failures(results.get("founding", {}))
     for delay, profile, one in profiles_of(results):
         mission, steps = one["mission"], one["mission"]["steps"]
         missing = "messages not verified" if steps["collect"]["refused"] else "messages lost"
@@ -260,7 +261,7 @@ def describe_ciphertext(results: dict) -> str:
 
 def describe_james(results: dict) -> str:
     options, james = results["options"], results["james"]
-    return (f"{options['rounds']} rounds of {options['james']} s on {options['james_connections']} connections, after {options['warm_up']} s "
+    return (f"{options['rounds']} rounds of {options['james']} s on {options['james_connections']} connections, after {len(james['warm_up'])} rounds "
             f"of warm-up for James. Mails accepted: {james['accepted']:,}. Listed by POP3 afterwards: {james['stored']:,}.")  # fmt: skip
 
 
@@ -276,6 +277,7 @@ def is_whole(results):
 
 def as_text(results):
     tables = [mission_table, deletion_table, saturation_table, steps_table, statements_table] if results["delays"] else []
+    tables += [cluster_founding_report.table] if results.get("founding") else []
     tables += [throttled_table] if "throttled" in results else []
     return "\n\n".join([*(table(results) for table in tables), *alone_tables(results),
                         *([james_table(results)] if "james" in results else []),
@@ -324,6 +326,8 @@ def record(results: dict, section: str) -> None:
     body = [command, report.describe_machine(results["machine"])]
     if section == "alone":
         body.append(report.without_targets(alone_table(results)))
+    elif section == "founding":
+        body += [cluster_founding_report.describe(results), cluster_founding_report.table(results), cluster_founding_report.counts(results)]
     elif section == "james":
         body += [describe_james(results), james_table(results)]
     elif section == "ciphertext":

@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 import time
+from typing import Any
 
 import measure
 import servers
@@ -113,6 +114,8 @@ def result_of(process: subprocess.Popen) -> dict:
 class Trial:
     """One profile on one cluster: a keyspace of its own, `nodes_each` Posthouse nodes in every datacenter."""
 
+    user_count = USERS + BYSTANDERS["users"]
+
     def __init__(self, cluster, profile, nodes_each, directory, release, earlier_runs=0):
         self.cluster = cluster
         self.profile = profile
@@ -121,11 +124,11 @@ class Trial:
         self.keyspace = "bench_" + profile.replace("-", "_").replace("+", "_") + (f"_{earlier_runs + 1}" if earlier_runs else "")
         self.first = 0  # number of the next message
         self.failed_sessions = 0  # of POP3, the warm-up included
-        self.nodes = [
-            PosthouseNode(directory / f"{profile}-{place.name}-{index}", release / "posthouse", cluster, place.name, index,
-                          self.keyspace, profile)
-            for index in range(nodes_each) for place in cluster.datacenters
-        ]  # fmt: skip
+        self.nodes = [self.new_node(place.name, index) for index in range(nodes_each) for place in cluster.datacenters]
+
+    def new_node(self, datacenter: str, index: int) -> Any:
+        return PosthouseNode(self.directory / f"{self.profile}-{datacenter}-{index}", self.release / "posthouse", self.cluster, datacenter,
+                             index, self.keyspace, self.profile)  # fmt: skip
 
     def __enter__(self):
         try:
@@ -133,7 +136,7 @@ class Trial:
             for node in self.nodes:
                 node.start()
             self.nodes[0].add_domain()
-            self.nodes[0].add_users("user", USERS + BYSTANDERS["users"])
+            self.nodes[0].add_users("user", self.user_count)
             return self
         except BaseException:
             self.__exit__()
@@ -158,6 +161,10 @@ class Trial:
 
     def load(self, work, protocol, **options):
         return result_of(self.start_load(work, protocol, **options))
+
+    def cpu_seconds(self) -> float:
+        """Returns the CPU time of the servers and Cassandra together."""
+        return sum(measure.cpu_s(node.process.pid) for node in self.nodes) + self.cluster.cpu_seconds()
 
     def snapshot(self):
         statements = collections.defaultdict(collections.Counter)

@@ -18,7 +18,7 @@ from support.generator import Generator
 DOMAIN, PASSWORD = "bench.example", "bench"
 KINDS = tuple(old_rows.KINDS)
 SOURCE = f"source@{DOMAIN}"
-WEEKEND, PAGE = 108, 50
+WEEKEND, PAGE, OPENED = 108, 50, 5
 
 # What programs ask for: Thunderbird of a folder, Roundcube of a page of its list.
 THUNDERBIRD = (
@@ -77,6 +77,29 @@ class Imap(Wire):
         self.command("SELECT INBOX")
         answer = self.command(f"FETCH {total - count + 1}:{total} {items}")
         return answer.count(b" FETCH (")
+
+
+class MailProgram(Imap):
+    """A request is a whole session, as Thunderbird has one: it lists folders, all flags and the new headers, and opens five messages."""
+
+    def __init__(self, address, user):
+        self.place, self.user = address, user
+
+    def request(self, count, total, items):
+        super().__init__(self.place, self.user)
+        for command in ("CAPABILITY", "NAMESPACE", 'LIST "" "*"', 'LSUB "" "*"', "SELECT INBOX", "UID FETCH 1:* (FLAGS)"):
+            self.command(command)
+        found = self.command(f"FETCH {total - count + 1}:{total} {items}").count(b" FETCH (")
+        for number in range(total - OPENED + 1, total + 1):
+            self.command(f"FETCH {number} (UID RFC822.SIZE BODY.PEEK[])")
+        for sign in "+-":  # so that each session changes something, and leaves the mailbox as it was
+            self.command(f"STORE {total} {sign}FLAGS (\\Flagged)")
+        self.command("LOGOUT")
+        self.socket.close()
+        return found
+
+    def close(self):
+        pass
 
 
 class Pop3(Wire):
@@ -149,20 +172,23 @@ class Request:
     title: str
     count: int  # of messages; 0: all
     items: str
+    protocols: tuple
 
 
 REQUESTS = (
-    Request("weekend", f"{WEEKEND} new messages", WEEKEND, THUNDERBIRD),
-    Request("all", "all messages", 0, THUNDERBIRD),
-    Request("web", f"webmail page of {PAGE}", PAGE, ROUNDCUBE),
+    Request("weekend", f"{WEEKEND} new messages", WEEKEND, THUNDERBIRD, ("imap", "pop3")),
+    Request("all", "all messages", 0, THUNDERBIRD, ("imap",)),
+    Request("web", f"webmail page of {PAGE}", PAGE, ROUNDCUBE, ("imap", "jmap")),
+    Request("session", "a mail program's session", WEEKEND, THUNDERBIRD, ("imap",)),
 )  # fmt: skip
 
 
 class Subject:
-    """One store with one protocol on it. `copy(source, target, kind)` makes the rows, while the server stands still."""
+    """One store with one protocol on it. `copy(source, target, kind)` makes the rows, while the server stands still.
+    `reads()` returns Cassandra's count of table reads so far."""
 
-    def __init__(self, name, server, protocol, copy):
-        self.name, self.server, self.protocol, self.copy = name, server, protocol, copy
+    def __init__(self, name, server, protocol, copy, reads=lambda: 0):
+        self.name, self.server, self.protocol, self.copy, self.reads = name, server, protocol, copy, reads
         self.results = {}
 
     def address(self):
@@ -198,9 +224,9 @@ class Subject:
 
     def measure(self, kind, request, total, seconds, connections):
         """Latencies in ms, one a request; and the statements of all."""
-        make = {"imap": Imap, "pop3": Pop3, "jmap": Jmap}[self.protocol]
-        # A maildrop is open once at a time.
-        connections = 1 if self.protocol == "pop3" else connections
+        make = MailProgram if request.name == "session" else {"imap": Imap, "pop3": Pop3, "jmap": Jmap}[self.protocol]
+        # A maildrop is open once at a time, and two sessions would compete for the flag.
+        connections = 1 if make in (Pop3, MailProgram) else connections
         clients = [make(self.address(), f"{kind}@{DOMAIN}") for _ in range(connections)]
         count = request.count or total
         latencies, wrong = [], []
@@ -218,7 +244,7 @@ class Subject:
                 if time.monotonic() > end:
                     break
 
-        before = self.statements()
+        before, reads_before = self.statements(), self.reads()
         begun = time.monotonic()
         threads = [threading.Thread(target=work, args=(client, begun + seconds)) for client in clients]
         for thread in threads:
@@ -226,16 +252,16 @@ class Subject:
         for thread in threads:
             thread.join()
         took = time.monotonic() - begun
-        counted = self.statements() - before
+        reads, counted = self.reads() - reads_before, self.statements() - before
         for client in clients:
             client.close()
         if wrong:
             raise wrong[0]
-        return {"rate": len(latencies) / took, "latencies": latencies, "statements": dict(counted)}
+        return {"rate": len(latencies) / took, "latencies": latencies, "statements": dict(counted), "reads": reads}
 
     def round(self, number, total, options):
         """All kinds, one after the other, and in another order each time."""
-        for request in REQUESTS:
+        for request in (one for one in REQUESTS if self.protocol in one.protocols):
             for step in range(len(KINDS)):
                 kind = KINDS[(step + number) % len(KINDS)]
                 measured = self.measure(kind, request, total, options.seconds, options.connections)
@@ -255,5 +281,6 @@ def summed(rounds):
     return {
         "rate": statistics.median(measured["rate"] for measured in rounds), "rates": [measured["rate"] for measured in rounds],
         "p50_ms": percentile(latencies, 50), "p99_ms": percentile(latencies, 99), "requests": len(latencies),
+        "reads": sum(measured["reads"] for measured in rounds) / len(latencies),
         "statements": {name: count / len(latencies) for name, count in sorted(statements.items())},
     }  # fmt: skip

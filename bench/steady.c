@@ -18,11 +18,12 @@
  *   --seconds N       ends after so long (deliver: default 10)
  *   --count N         ends after so many operations; operation i is for user i modulo the users
  *   --users N         user0@bench.example and on (80)
- *   --first-user N    deliver: the number of the first user (0)
+ *   --first-user N    the number of the first user (0)
  *   --size N          deliver: octets of each message; 0 for a mix of 1 to 18 KiB (2048)
  *   --ciphertext LIST deliver: S/MIME mail instead, whose content has these sizes in KiB, in turn; commas separate them
  *   --first N         number of the first operation, so that two runs have no mail in common (0)
  *   --reset N         deliver: 1 sends RSET after each accepted message too (0)
+ *   --patience N      seconds to wait for a reply (60)
  *   --password TEXT
  *   --record FILE     deliver: the number of each message that was accepted; collect: of each that was found
  *
@@ -77,7 +78,7 @@ struct load {
     const char *password;
     struct peer_target servers[SERVERS_MAX];
     unsigned server_count;
-    long connections, rate, seconds, count, users, size, first, first_user, reset;
+    long connections, rate, seconds, count, users, size, first, first_user, reset, patience;
     struct ciphertext *ciphertext; /* may be NULL */
     FILE *record;
     uint64_t started_us;
@@ -355,7 +356,7 @@ static bool collect_all(struct worker *worker, long messages)
 static bool run_session(struct worker *worker, long operation, bool (*what)(struct worker *, long))
 {
     bool is_done = false;
-    if (log_in(worker, operation % worker->load->users)) {
+    if (log_in(worker, worker->load->first_user + (operation % worker->load->users))) {
         long messages = count_messages(worker);
         is_done = messages >= 0 && what(worker, messages) && step(worker, STEP_QUIT, "QUIT\r\n");
         if (is_done) {
@@ -556,7 +557,7 @@ static void add_server(struct load *load, char *place)
     }
     *colon = '\0';
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | AI_NUMERICHOST};
-    load->servers[load->server_count].patience_seconds = PATIENCE_SECONDS;
+    load->servers[load->server_count].patience_seconds = (unsigned)load->patience;
     int resolved = getaddrinfo(place, colon + 1, &hints, &load->servers[load->server_count].server);
     if (resolved != 0) {
         fail("%s: %s", place, gai_strerror(resolved));
@@ -567,19 +568,13 @@ static void add_server(struct load *load, char *place)
 static void take_options(struct load *load, int argc, char **argv)
 {
     static const struct option options[] = {
-        {"connections", required_argument, NULL, 'c'},
-        {"rate", required_argument, NULL, 'r'},
-        {"seconds", required_argument, NULL, 't'},
-        {"count", required_argument, NULL, 'n'},
-        {"users", required_argument, NULL, 'U'},
-        {"size", required_argument, NULL, 's'},
-        {"first", required_argument, NULL, 'f'},
-        {"first-user", required_argument, NULL, 'F'},
-        {"password", required_argument, NULL, 'p'},
-        {"record", required_argument, NULL, 'R'},
-        {"reset", required_argument, NULL, 'S'},
-        {"ciphertext", required_argument, NULL, 'C'},
-        {NULL, 0, NULL, 0},
+        {"connections", required_argument, NULL, 'c'}, {"rate", required_argument, NULL, 'r'},
+        {"seconds", required_argument, NULL, 't'},     {"count", required_argument, NULL, 'n'},
+        {"users", required_argument, NULL, 'U'},       {"size", required_argument, NULL, 's'},
+        {"first", required_argument, NULL, 'f'},       {"first-user", required_argument, NULL, 'F'},
+        {"password", required_argument, NULL, 'p'},    {"record", required_argument, NULL, 'R'},
+        {"reset", required_argument, NULL, 'S'},       {"patience", required_argument, NULL, 'P'},
+        {"ciphertext", required_argument, NULL, 'C'},  {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         switch (option) {
@@ -592,6 +587,7 @@ static void take_options(struct load *load, int argc, char **argv)
         case 'f': load->first = number_of(optarg, 0, 1000000000000); break;
         case 'F': load->first_user = number_of(optarg, 0, 1000000); break;
         case 'S': load->reset = number_of(optarg, 0, 1); break;
+        case 'P': load->patience = number_of(optarg, 1, 86400); break;
         case 'C': load->ciphertext = ciphertext_new(optarg); break;
         case 'p': load->password = optarg; break;
         case 'R':
@@ -623,8 +619,12 @@ static void take_options(struct load *load, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    static struct load load = {
-        .password = "", .connections = 8, .users = 80, .size = 2048, .lock = PTHREAD_MUTEX_INITIALIZER};
+    static struct load load = {.password = "",
+                               .connections = 8,
+                               .users = 80,
+                               .size = 2048,
+                               .patience = PATIENCE_SECONDS,
+                               .lock = PTHREAD_MUTEX_INITIALIZER};
     take_options(&load, argc, argv);
     sigset_t blocked;
     sigemptyset(&blocked);

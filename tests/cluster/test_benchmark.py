@@ -21,3 +21,12 @@ def test_the_load_test_runs_in_two_datacenters():
     result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     assert result.returncode == 0, result.stdout[-4000:] + result.stderr[-4000:]
     assert "lwt-free" in json.loads((ROOT / "build" / "bench-small.json").read_text(encoding="utf-8"))["delays"]["1"]
+
+
+def test_the_experiment_of_james_3623_runs_with_both_servers():
+    options = "--section small --founding deferred,james-weak --nodes 1 --heap 768 --warm-up 3 --seconds 2 --rate 10"
+    command = [ROOT / "bench" / "cluster", *options.split(), "--build", BINARY.parent]
+    result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    assert result.returncode == 0, result.stdout[-4000:] + result.stderr[-4000:]
+    rows = json.loads((ROOT / "build" / "bench-small.json").read_text(encoding="utf-8"))["founding"]
+    assert rows["james-weak"]["paxos_writes"] > rows["deferred"]["paxos_writes"] == 0

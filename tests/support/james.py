@@ -27,6 +27,7 @@ SOURCES = pathlib.Path(__file__).with_name("james-server")
 CASSANDRA_VERSION = "4.1.10"  # James 3.8 calls dateof(), which Cassandra 5 has removed
 PROTOCOLS = ("imap", "pop3", "lmtp", "smtp", "managesieve", "webadmin")
 # "weak" turns off the three strong.consistency settings of JAMES-3435. "random" also has random UIDs and MODSEQs, and no IMAP.
+# Like James's POP3 application, it keeps no threads and no access control lists.
 FORMS = ("default", "weak", "random")
 START_SECONDS = 600
 START_ATTEMPTS = 4
@@ -59,14 +60,15 @@ class James:
     """One James process. It creates the keyspace and its tables if they are missing."""
 
     def __init__(self, directory, node, keyspace, datacenter="dc1", deduplication=False, algorithm="PBKDF2-SHA512",
-                 virtual_hosting=True, properties=None, is_measured=False, form="default"):  # fmt: skip
+                 virtual_hosting=True, properties=None, is_measured=False, form="default", host="127.0.0.1", prefix=()):  # fmt: skip
         """`algorithm` hashes new passwords. `properties`: more Java system properties; see JamesOnCassandra.java.
-        `is_measured` gives it the full compiler and a larger heap. `form` is one of FORMS."""
+        `is_measured` gives it the full compiler and a larger heap. `form` is one of FORMS. `prefix` runs the command, such as nsenter."""
         assert form in FORMS, form
         self.directory = pathlib.Path(directory)
         self.node = node
         self.keyspace = keyspace
-        self.host = "127.0.0.1"
+        self.host = host
+        self.prefix = prefix
         self.ports = dict(zip(PROTOCOLS, free_ports(len(PROTOCOLS)), strict=True))
         self.is_measured = is_measured
         self.process = None
@@ -79,6 +81,7 @@ class James:
             "test.keyspace": keyspace,
             "test.deduplication": str(deduplication).lower(),
             "test.form": form,
+            "test.host": host,
             "test.algorithm": algorithm,
             "test.virtual.hosting": str(virtual_hosting).lower(),
             # The driver waits a second after each CREATE TABLE, and its default request timeout is two seconds.
@@ -117,7 +120,7 @@ class James:
         assert self.process is None, "James is running"
         options = ["-Xmx2g", "-XX:+UseParallelGC"] if self.is_measured else ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
         command = [
-            *WITH_US, java(), *options, "-XX:+ExitOnOutOfMemoryError", "-XX:-UsePerfData",
+            *WITH_US, *self.prefix, java(), *options, "-XX:+ExitOnOutOfMemoryError", "-XX:-UsePerfData",
             *(f"-D{name}={value}" for name, value in self.properties.items()), "-classpath", class_path(), "JamesOnCassandra",
         ]  # fmt: skip
         with open(self.log_path, "wb") as log:

@@ -81,6 +81,7 @@ import org.apache.james.mailbox.store.mail.AttachmentMapperFactory;
 import org.apache.james.mailbox.store.mail.MailboxMapperFactory;
 import org.apache.james.mailbox.store.mail.MessageMapperFactory;
 import org.apache.james.mailbox.store.mail.ModSeqProvider;
+import org.apache.james.mailbox.store.mail.NaiveThreadIdGuessingAlgorithm;
 import org.apache.james.mailbox.store.mail.ThreadIdGuessingAlgorithm;
 import org.apache.james.mailbox.store.mail.UidProvider;
 import org.apache.james.mailbox.store.user.SubscriptionMapperFactory;
@@ -179,11 +180,12 @@ public final class JamesOnCassandra extends AbstractModule {
         use(CassandraMessageId.Factory.class, MessageId.Factory.class);
         if (form.equals("random")) {
             use(RandomNumbers.class, UidProvider.class, ModSeqProvider.class);
+            use(NaiveThreadIdGuessingAlgorithm.class, ThreadIdGuessingAlgorithm.class);
         } else {
             use(CassandraUidProvider.class, UidProvider.class);
             use(CassandraModSeqProvider.class, ModSeqProvider.class);
+            use(CassandraThreadIdGuessingAlgorithm.class, ThreadIdGuessingAlgorithm.class);
         }
-        use(CassandraThreadIdGuessingAlgorithm.class, ThreadIdGuessingAlgorithm.class);
         use(CassandraACLMapper.class, ACLMapper.class);
         use(CassandraEventStore.class, EventStore.class);
         use(CassandraPerUserMaxQuotaManager.class, MaxQuotaManager.class);
@@ -192,7 +194,8 @@ public final class JamesOnCassandra extends AbstractModule {
         bind(CassandraConfiguration.class).toInstance(form.equals("default")
             ? CassandraConfiguration.DEFAULT_CONFIGURATION
             : CassandraConfiguration.builder()
-                .mailboxReadStrongConsistency(false).messageReadStrongConsistency(false).messageWriteStrongConsistency(false).build());
+                .mailboxReadStrongConsistency(false).messageReadStrongConsistency(false).messageWriteStrongConsistency(false)
+                .aclEnabled(Optional.of(form.equals("weak"))).build());
         bind(BatchSizes.class).toInstance(BatchSizes.defaultValues());
         Multibinder.newSetBinder(binder(), DeleteMessageListener.DeletionCallback.class);
         Multibinder.newSetBinder(binder(), EventListener.ReactiveGroupEventListener.class).addBinding().to(DeleteMessageListener.class);

@@ -3,7 +3,7 @@
 <imapservers>
   <imapserver enabled="true">
     <jmxName>imap</jmxName>
-    <bind>127.0.0.1:${sys:test.port.imap}</bind>
+    <bind>${sys:test.host}:${sys:test.port.imap}</bind>
     <plainAuthDisallowed>false</plainAuthDisallowed>
     <auth><requireSSL>false</requireSSL><plainAuthEnabled>true</plainAuthEnabled></auth>
     <gracefulShutdown>false</gracefulShutdown>

@@ -3,7 +3,7 @@
 <lmtpservers>
   <lmtpserver enabled="true">
     <jmxName>lmtp</jmxName>
-    <bind>127.0.0.1:${sys:test.port.lmtp}</bind>
+    <bind>${sys:test.host}:${sys:test.port.lmtp}</bind>
     <helloName autodetect="false">james.example.org</helloName>
     <handlerchain><handler class="org.apache.james.lmtpserver.CoreCmdHandlerLoader"/></handlerchain>
     <gracefulShutdown>false</gracefulShutdown>

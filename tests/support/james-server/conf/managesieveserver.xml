@@ -3,7 +3,7 @@
 <managesieveservers>
   <managesieveserver enabled="true">
     <jmxName>managesieve</jmxName>
-    <bind>127.0.0.1:${sys:test.port.managesieve}</bind>
+    <bind>${sys:test.host}:${sys:test.port.managesieve}</bind>
     <gracefulShutdown>false</gracefulShutdown>
   </managesieveserver>
 </managesieveservers>

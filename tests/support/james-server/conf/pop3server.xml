@@ -3,7 +3,7 @@
 <pop3servers>
   <pop3server enabled="true">
     <jmxName>pop3</jmxName>
-    <bind>127.0.0.1:${sys:test.port.pop3}</bind>
+    <bind>${sys:test.host}:${sys:test.port.pop3}</bind>
     <handlerchain><handler class="org.apache.james.pop3server.core.CoreCmdHandlerLoader"/></handlerchain>
     <gracefulShutdown>false</gracefulShutdown>
   </pop3server>

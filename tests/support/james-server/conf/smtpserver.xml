@@ -3,7 +3,7 @@
 <smtpservers>
   <smtpserver enabled="true">
     <jmxName>smtp</jmxName>
-    <bind>127.0.0.1:${sys:test.port.smtp}</bind>
+    <bind>${sys:test.host}:${sys:test.port.smtp}</bind>
     <helloName autodetect="false">james.example.org</helloName>
     <authorizedAddresses>127.0.0.0/8</authorizedAddresses>
     <verifyIdentity>false</verifyIdentity>
