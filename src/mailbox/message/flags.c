@@ -10,6 +10,7 @@
  */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "db/cluster.h"
 #include "mailbox/changes/intent.h"
@@ -35,6 +36,7 @@ struct flagging {
     struct ph_arena arena;
     size_t found;
     size_t changed;
+    PH_ARRAY(struct ph_uuid) twin_ids; /* the messages that were named by id and have several rows */
 };
 
 /* ---- One message ---- */
@@ -140,6 +142,9 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, const uint
         for (size_t i = 0; result == PH_OK && i < count; i++) {
             if (states[i].exists) {
                 found++;
+                if (keys == NULL && states[i].row.has_twin && f->mailboxes->caps.assigns_uids_on_read) {
+                    ph_array_push(&f->twin_ids, ids[i]);
+                }
                 result = change_one(f, &states[i], &plan, &batch, err);
             }
         }
@@ -155,6 +160,33 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, const uint
     free(states);
     return result == PH_ECONFLICT ? ph_fail(err, PH_EBUSY, "the flags keep being changed by other sessions")
                                   : result;
+}
+
+struct twins {
+    const struct ph_uuid *mailbox;
+    PH_ARRAY(uint64_t) keys;
+};
+
+static int add_twin(size_t index, const struct ph_message_state *state, void *ctx)
+{
+    struct twins *twins = ctx;
+    (void)index;
+    if (ph_uuid_eq(&state->row.mailbox_id, twins->mailbox)) {
+        ph_array_push(&twins->keys, state->row.uid);
+    }
+    return PH_OK;
+}
+
+/* Concurrent moves can leave several rows of a message. Any of them may be the one that gets the UID, so all need the change. */
+static int change_twins(struct flagging *f, const struct ph_uuid *id, struct ph_error *err)
+{
+    struct twins twins = {f->mailbox};
+    int result = ph_store_message_state_view(f->mailboxes->db, id, 1, &f->arena, add_twin, &twins, err);
+    for (size_t i = 0; result == PH_OK && i < twins.keys.count; i++) {
+        result = change_some(f, id, &twins.keys.items[i], 1, err);
+    }
+    free(twins.keys.items);
+    return result;
 }
 
 int ph_message_change_flags(struct ph_mailboxes *mailboxes, const struct ph_access *access,
@@ -180,9 +212,13 @@ int ph_message_change_flags(struct ph_mailboxes *mailboxes, const struct ph_acce
         size_t size = count - at < chunk ? count - at : chunk;
         result = change_some(&f, ids + at, keys == NULL ? NULL : keys + at, size, err);
     }
-    ph_arena_fini(&f.arena);
     *out_found = f.found;
     *out_changed = f.changed;
+    for (size_t i = 0; result == PH_OK && i < f.twin_ids.count; i++) {
+        result = change_twins(&f, &f.twin_ids.items[i], err);
+    }
+    free(f.twin_ids.items);
+    ph_arena_fini(&f.arena);
     return result;
 }
 

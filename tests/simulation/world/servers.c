@@ -122,6 +122,7 @@ static bool is_needless_warning(const char *line)
         "before it was sent to Cassandra",
         "timed out assigning a UID",
         "event=needs-restart key=store.encryption_key_file", /* a reload after `key rotate` */
+        "event=queue-message-gone", /* a server withdrew what it had refused with 451 */
         "event=peer-unreachable"};
     bool is_needless = (sim_starts(line, "level=warning") || sim_starts(line, "level=error")) &&
                        sim_is_calm_since(sim_now() - AFTERMATH) &&
