@@ -181,11 +181,18 @@ static void judge_absent(const struct life *life, const struct sim_event *listin
 static unsigned count_placings(const struct life *life, const struct sim_event *listing)
 {
     unsigned count = may_be_listed(life, life->first_folder, listing) ? 1 : 0;
+    unsigned copies = 1;
+    unsigned bulk_moves = 0; /* each can move every copy of the message */
     const struct sim_event *event;
     for (size_t at = 0; (event = next_change(life, listing, &at)) != NULL;) {
-        count += event->kind == SIM_COPY && may_be_listed(life, event->target, listing) ? 1 : 0;
+        if (event->kind == SIM_COPY && event->message == 0) {
+            bulk_moves++;
+        } else if (event->kind == SIM_COPY) {
+            copies += event->is_move ? 0 : 1;
+            count += may_be_listed(life, event->target, listing) ? 1 : 0;
+        }
     }
-    return count;
+    return count + bulk_moves * copies;
 }
 
 /* With the link down, a JMAP move finds nothing to do if an earlier copy or move has arrived only in part. */
