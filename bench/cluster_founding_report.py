@@ -56,7 +56,8 @@ def losses_of(row: Figures) -> list[str]:
 
 
 def faults_of(row: Figures) -> list[str]:
-    found = {"POP3 sessions failed": row["stat"]["refused"] + row["delete"]["refused"], "messages were left after QUIT": row["left"]}
+    found = {"of the POP3 sessions failed": row["stat"]["refused"] + row["delete"]["refused"],
+             "messages were left after QUIT": row["left"]}  # fmt: skip
     return losses_of(row) + [f"{count:,} {what}" for what, count in found.items() if count > 0]
 
 
