@@ -50,15 +50,11 @@ def describe(results: Figures) -> str:
             f"The idle site used {min(idle):.2f} to {max(idle):.2f} cores, which is not subtracted.")  # fmt: skip
 
 
-def losses_of(row: Figures) -> list[str]:
-    missing = row["deliver"]["done"] - row["stat"]["messages"]
-    return [f"{missing:,} accepted messages were not listed"] if missing > 0 else []
-
-
 def faults_of(row: Figures) -> list[str]:
-    found = {"of the POP3 sessions failed": row["stat"]["refused"] + row["delete"]["refused"],
+    found = {"accepted messages were not listed": row["deliver"]["done"] - row["stat"]["messages"],
+             "of the POP3 sessions failed": row["stat"]["refused"] + row["delete"]["refused"],
              "messages were left after QUIT": row["left"]}  # fmt: skip
-    return losses_of(row) + [f"{count:,} {what}" for what, count in found.items() if count > 0]
+    return [f"{count:,} {what}" for what, count in found.items() if count > 0]
 
 
 def counts(results: Figures) -> str:
@@ -68,9 +64,8 @@ def counts(results: Figures) -> str:
 
 
 def failures(rows: dict[str, Figures]) -> list[str]:
-    """Returns Posthouse's faults. Profile lwt is expected to time out, but must not leave mail after a QUIT that succeeded."""
+    """Returns Posthouse's faults. Profile lwt is expected to refuse mail."""
     ours = {name: row for name, row in rows.items() if not name.startswith("james-")}
     refused = [f"{name}: {row['deliver']['refused']} deliveries refused"
                for name, row in ours.items() if name != "lwt" and row["deliver"]["refused"]]
-    return refused + [f"{name}: {fault}" for name, row in ours.items()
-                      for fault in (losses_of if name == "lwt" and row["delete"]["refused"] else faults_of)(row)]  # fmt: skip
+    return refused + [f"{name}: {fault}" for name, row in ours.items() for fault in faults_of(row)]

@@ -9,7 +9,7 @@ from shared_keyspace import new_user
 from support.james import FORMS, James
 
 pytestmark = pytest.mark.long
-COUNT = 20
+COUNT = 5
 
 
 def paxos_writes(session):
@@ -28,11 +28,11 @@ def paxos_writes_per_delivery(james, session):
     return writes / COUNT
 
 
-def test_each_form_has_fewer_paxos_writes_and_the_last_has_almost_none(tmp_path, node, session):
+def test_each_form_has_fewer_paxos_writes_and_the_last_has_none(tmp_path, node, session):
     keyspace = f"forms_{uuid.uuid4().hex[:8]}"
     found = {}
     for form in FORMS:
-        with James(tmp_path, node, keyspace, form=form) as james:
+        # By default, James's read repair reads a mailbox at SERIAL in a tenth of its lookups.
+        with James(tmp_path, node, keyspace, form=form, properties={"test.read.repair.chance": 0}) as james:
             found[form] = paxos_writes_per_delivery(james, session)
-    # In every form, James's read repair reads a mailbox at SERIAL in a tenth of its lookups.
-    assert found["default"] > found["weak"] > 4 * found["random"], found
+    assert found["default"] > found["weak"] > found["random"] == 0, found

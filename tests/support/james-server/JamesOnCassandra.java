@@ -195,6 +195,7 @@ public final class JamesOnCassandra extends AbstractModule {
             ? CassandraConfiguration.DEFAULT_CONFIGURATION
             : CassandraConfiguration.builder()
                 .mailboxReadStrongConsistency(false).messageReadStrongConsistency(false).messageWriteStrongConsistency(false)
+                .mailboxReadRepair(Optional.ofNullable(System.getProperty("test.read.repair.chance")).map(Float::valueOf))
                 .aclEnabled(Optional.of(form.equals("weak"))).build());
         bind(BatchSizes.class).toInstance(BatchSizes.defaultValues());
         Multibinder.newSetBinder(binder(), DeleteMessageListener.DeletionCallback.class);
