@@ -32,10 +32,13 @@ struct ph_bytes ph_newline_view(struct ph_newline *newline, struct ph_bytes text
     return ph_buf_view(space);
 }
 
-static struct ph_bytes after_byte_order_mark(struct ph_bytes text)
+struct ph_bytes ph_after_byte_order_mark(struct ph_bytes text)
 {
     const struct ph_bytes mark = PH_BYTES("\xEF\xBB\xBF");
-    return ph_bytes_from(text, ph_bytes_starts(text, mark) ? mark.len : 0);
+    while (ph_bytes_starts(text, mark)) {
+        text = ph_bytes_from(text, mark.len);
+    }
+    return text;
 }
 
 static bool starts_with_field(struct ph_bytes text)
@@ -47,11 +50,11 @@ static bool starts_with_field(struct ph_bytes text)
 
 size_t ph_message_prefix_len(struct ph_bytes start)
 {
-    struct ph_bytes message = after_byte_order_mark(start);
+    struct ph_bytes message = ph_after_byte_order_mark(start);
     struct ph_bytes rest = message;
     while ((ph_bytes_starts(rest, PH_BYTES("From ")) || ph_bytes_starts(rest, PH_BYTES(">From "))) &&
            !starts_with_field(rest)) {
-        rest = after_byte_order_mark(ph_bytes_from(rest, ph_bytes_find(rest, '\n') + 1));
+        rest = ph_after_byte_order_mark(ph_bytes_from(rest, ph_bytes_find(rest, '\n') + 1));
     }
     /* If no field follows, the line is the start of a text without a header. */
     return start.len - (starts_with_field(rest) ? rest.len : message.len);
@@ -131,9 +134,29 @@ static void fold(struct ph_line_normalizer *normalizer, uint8_t next, struct ph_
     normalizer->line_len = inserted + PH_LINE_BYTES_MAX - cut;
 }
 
+/* Appends the start of the full line with a soft line break (RFC 2045 section 6.7), which does not change the decoded text. */
+static void break_softly(struct ph_line_normalizer *normalizer, struct ph_buf *out)
+{
+    uint8_t *line = normalizer->line;
+    size_t cut = PH_LINE_BYTES_MAX - 1;
+    cut -= line[cut - 1] == '=' ? 1 : line[cut - 2] == '=' ? 2 : 0;
+    ph_buf_append(out, line, cut);
+    ph_buf_str(out, "=\r\n");
+    if (line[cut] == '-') { /* the rest must not become a MIME boundary */
+        cut -= 2;
+        line[cut] = '=';
+        line[cut + 1] = '2';
+        line[cut + 2] = 'D';
+    }
+    normalizer->line_len = PH_LINE_BYTES_MAX - cut;
+    memmove(line, line + cut, normalizer->line_len);
+}
+
 static void add_byte(struct ph_line_normalizer *normalizer, uint8_t c, struct ph_buf *out)
 {
-    if (normalizer->line_len == PH_LINE_BYTES_MAX && normalizer->folds) {
+    if (normalizer->line_len == PH_LINE_BYTES_MAX && normalizer->is_quoted_printable) {
+        break_softly(normalizer, out);
+    } else if (normalizer->line_len == PH_LINE_BYTES_MAX && normalizer->folds) {
         fold(normalizer, c, out);
     } else if (normalizer->line_len == PH_LINE_BYTES_MAX) {
         ph_buf_append(out, normalizer->line, PH_LINE_BYTES_MAX);

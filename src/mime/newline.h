@@ -18,6 +18,9 @@ void ph_newline_convert(struct ph_newline *newline, struct ph_bytes text, struct
 /* Returns the converted TEXT: TEXT itself if it has no bare LF, otherwise the new content of SPACE, whose maximum is as above. */
 struct ph_bytes ph_newline_view(struct ph_newline *newline, struct ph_bytes text, struct ph_buf *space);
 
+/* Returns TEXT without the UTF-8 byte order marks at its start. */
+struct ph_bytes ph_after_byte_order_mark(struct ph_bytes text);
+
 /* Returns the length of what precedes the message in START, the first bytes of a file: a UTF-8 byte order mark and an mbox
  * "From " line. Lines end with LF or CRLF. */
 size_t ph_message_prefix_len(struct ph_bytes start);
@@ -45,6 +48,7 @@ static inline bool ph_line_scan_is_normal(const struct ph_line_scan *scan)
 /* Zeroed is ready. */
 struct ph_line_normalizer {
     bool folds;
+    bool is_quoted_printable; /* the current line is folded with soft line breaks */
     bool has_pending_cr;
     size_t line_len;
     uint8_t line[PH_LINE_BYTES_MAX]; /* not appended yet */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any input of `sendmail` gives CRLF lines, a header without Bcc, and addresses that cannot end an SMTP command.
  * No recipient is dropped silently. */
+#include "base/local.h"
 #include "mime/header.h"
 #include "smtp/local_message.h"
 
@@ -62,6 +63,24 @@ static void check_last_recipient(struct ph_bytes text, struct ph_arena *arena)
     ph_buf_fini(&list);
 }
 
+/* Requires that a field which is appended to a header is read, whatever came before it, unless it belongs to an older resending. */
+static void check_appended_recipient(struct ph_bytes fields, struct ph_arena *arena)
+{
+    PH_LOCAL_BUF(header, SIZE_MAX);
+    struct ph_local_addresses addresses = {0};
+    struct ph_header_field field;
+    ph_buf_str(&header, "Resent-To: first@example.net\r\n");
+    while (ph_header_next(&fields, &field)) {
+        if (field.name.len > 0 && !ph_bytes_istarts(field.name, PH_BYTES("Re"))) {
+            ph_buf_bytes(&header, field.whole);
+        }
+    }
+    ph_buf_str(&header, "\xEF\xBB\xBFResent-Cc: last@example.net\r\n");
+    ph_local_header_recipients(ph_local_header_find(ph_buf_view(&header)).fields, arena, &addresses);
+    require(addresses.list.count == 2);
+    ph_array_fini(&addresses.list);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct ph_bytes input = ph_bytes_of(data, size);
@@ -79,6 +98,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     require(header.body_at <= message.len);
     check_header(header.fields, ph_arena_strdup(&arena, ph_bytes_first(input, 40)), &arena);
     check_last_recipient(input, &arena);
+    check_appended_recipient(header.fields, &arena);
     ph_arena_fini(&arena);
     ph_buf_fini(&message);
     return 0;

@@ -200,35 +200,58 @@ size_t ph_local_candidates(const struct ph_local_address *recipient, const struc
 
 /* ---- The header ---- */
 
+/* Takes the next field like ph_header_next. A header that a script joins from files can have a byte order mark before any field. */
+static bool next_field(struct ph_bytes *rest, struct ph_header_field *out_field)
+{
+    *rest = ph_after_byte_order_mark(*rest);
+    return ph_header_next(rest, out_field);
+}
+
 struct ph_local_header ph_local_header_find(struct ph_bytes start)
 {
     struct ph_header_field field;
     size_t begin = ph_message_prefix_len(start);
     size_t end = begin;
     struct ph_bytes rest = ph_bytes_from(start, begin);
-    while (ph_header_next(&rest, &field) && field.name.len > 0) {
-        end += field.whole.len;
+    while (next_field(&rest, &field) && field.name.len > 0) {
+        end = start.len - rest.len;
     }
     bool has_empty_line = ph_bytes_starts(ph_bytes_from(start, end), PH_BYTES("\r\n"));
     return (struct ph_local_header){ph_bytes_first(ph_bytes_from(start, begin), end - begin),
                                     has_empty_line ? end + 2 : end};
 }
 
-/* Returns the first run of Resent- fields, up to the start of an older block. Empty if there is none. */
+/* Returns the text from the first Resent- field to the last one of its block; empty if there is none. Other fields may come between
+ * them. An older block starts after Received, at a second date or author, or with a run of Resent- fields that repeats an earlier name. */
 static struct ph_bytes newest_resent_block(struct ph_bytes fields)
 {
+    static const char *const names[] = {"Resent-Date", "Resent-From", "Resent-To",
+                                        "Resent-Cc",   "Resent-Bcc",  "Resent-Message-ID"};
+    enum { DATE_AND_AUTHOR = 3 };
     struct ph_bytes block = {0};
+    struct ph_bytes earlier_runs = {0};
     struct ph_header_field field;
-    unsigned dates = 0;
-    unsigned authors = 0;
-    while (ph_header_next(&fields, &field)) {
-        dates += ph_header_is(&field, PH_BYTES("Resent-Date"));
-        authors += ph_header_is(&field, PH_BYTES("Resent-From"));
-        if (ph_bytes_istarts(field.name, PH_BYTES("Resent-")) && dates < 2 && authors < 2) {
-            block = ph_bytes_of(block.len == 0 ? field.whole.ptr : block.ptr, block.len + field.whole.len);
-        } else if (block.len > 0) {
+    unsigned seen = 0; /* a bit for each of the names */
+    unsigned seen_earlier = 0;
+    while (next_field(&fields, &field) && !(block.len > 0 && ph_header_is(&field, PH_BYTES("Received")))) {
+        if (!ph_bytes_istarts(field.name, PH_BYTES("Resent-"))) {
+            earlier_runs = block;
+            seen_earlier = seen;
+            continue;
+        }
+        unsigned bit = 0;
+        for (unsigned i = 0; i < sizeof names / sizeof names[0]; i++) {
+            bit |= ph_header_is(&field, ph_bytes_str(names[i])) ? 1U << i : 0;
+        }
+        if ((bit & seen_earlier) != 0) {
+            return earlier_runs;
+        }
+        if ((bit & seen & DATE_AND_AUTHOR) != 0) {
             break;
         }
+        seen |= bit;
+        block.ptr = block.len == 0 ? field.whole.ptr : block.ptr;
+        block.len = (size_t)(field.whole.ptr - block.ptr) + field.whole.len;
     }
     return block;
 }
@@ -241,7 +264,7 @@ void ph_local_header_recipients(struct ph_bytes fields, struct ph_arena *arena,
         resent.len > 0 ? PH_BYTES("Resent-To Resent-Cc Resent-Bcc") : PH_BYTES("To Cc Bcc");
     struct ph_bytes rest = resent.len > 0 ? resent : fields;
     struct ph_header_field field;
-    while (ph_header_next(&rest, &field)) {
+    while (next_field(&rest, &field)) {
         if (ph_bytes_has_word(wanted, field.name)) {
             ph_local_recipients_add(addresses, field.value, arena);
         }
@@ -310,7 +333,7 @@ void ph_local_header_write(struct ph_bytes fields, const struct ph_local_names *
 {
     struct ph_header_field field;
     bool has_from = false;
-    while (ph_header_next(&fields, &field)) {
+    while (next_field(&fields, &field)) {
         has_from = has_from || ph_header_is(&field, PH_BYTES("From"));
         const size_t len = field.value.len;
         if (ph_bytes_has_word(PH_BYTES("To Cc Resent-To Resent-Cc"), field.name)) {

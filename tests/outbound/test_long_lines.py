@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lines of more than 998 bytes, which scripts and web applications often submit."""
 
+import base64
+import email
 import smtplib
 
 import pytest
@@ -52,3 +54,28 @@ def test_folding_cannot_turn_from_into_another_address(make_sender, make_sink):
     server.user_add("dave@example.org", PASSWORD)
     with pytest.raises(smtplib.SMTPDataError, match=r"550.*5\.7\.1 The From"):
         submit(server, ["bob@example.net"], letter(sender=f'"{"x" * (LIMIT - 2)}dave@example.org" <{USER}>'))
+
+
+@pytest.mark.asan
+def test_encoded_parts_decode_to_the_same_bytes(make_sender, make_sink):
+    sink = make_sink()
+    server = make_sender(relay=sink.address)
+    encoded = ["x" * shift + "=C3=A4" * 7000 for shift in range(3)] + ["x" * shift + "--b" for shift in range(995, 1001)]
+    encoded += ["word, " * 400, "-" * 3000, "x" * LIMIT + "=\r\ny"]
+    parts = [f"Content-Transfer-Encoding: Quoted-Printable\r\n\r\n{text}" for text in encoded]
+    parts += [f"Content-Type: message/rfc822\r\n\r\n{parts[0]}"]
+    parts += ["Content-Transfer-Encoding: base64\r\n\r\n" + base64.b64encode(bytes(range(256)) * 9).decode()]
+    plain, folded = BODIES["no space"]
+    multipart = "Content-Type: multipart/mixed; boundary=b\r\n\r\n" + "".join(f"--b\r\n{part}\r\n" for part in parts)
+
+    def contents(message):
+        return [part.get_payload(decode=True) for part in email.message_from_bytes(message).walk()]
+
+    sent = {"single": parts[0] + "\r\n", "multipart": multipart + "--b--\r\n", "mixed": f"{multipart}--b\r\n\r\n{plain}\r\n--b--\r\n"}
+    for subject, text in sent.items():
+        submit(server, ["bob@example.net"], f"From: {USER}\r\nSubject: {subject}\r\n{text}".encode())
+    arrived = by_subject(sink.wait(len(sent)))
+    assert all(len(line) <= LIMIT for got in arrived.values() for line in got.data.split(b"\r\n"))
+    for subject in ("single", "multipart"):
+        assert contents(arrived[subject].data) == contents(sent[subject].encode()), subject
+    assert contents(arrived["mixed"].data)[-1] == folded.encode()

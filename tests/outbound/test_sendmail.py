@@ -208,3 +208,25 @@ def test_folding_keeps_addresses_whole(sender, sink, sendmail):
     [received] = sink.wait()
     assert max(len(line) for line in received.data.split(b"\r\n")) <= 998
     assert [address.strip() for address in email.message_from_bytes(received.data)["To"].split(",")] == addresses
+
+
+@pytest.mark.parametrize("fields", [
+    "Resent-To: bob@example.net\nX-Loop: me\nResent-Cc: eve@example.com",  # as formail appends them
+    "Resent-From: a@example.org\nTo: old@example.com\nResent-To: bob@example.net\nResent-To: eve@example.com",
+    "Resent-To: bob@example.net\nX-Loop: me\nResent-Bcc: eve@example.com\nReceived: by mx\nResent-Cc: old@example.com",
+    "Resent-To: bob@example.net, eve@example.com\nSubject: x\nResent-Cc: old@example.com\nResent-To: older@example.com",
+    "Resent-From: a@example.org\nResent-To: bob@example.net, eve@example.com\nResent-From: b@example.org\nResent-Cc: old@example.com",
+    "To: bob@example.net\n\ufeffBcc: eve@example.com",  # as `cat` joins a template
+])  # fmt: skip
+def test_the_option_t_finds_every_recipient(sender, sink, sendmail, fields):
+    sendmail(sender, "-t", stdin=f"{fields}\n\nText\n".encode())
+    [received] = sink.wait()
+    assert sorted(received.recipients) == [BOB, "eve@example.com"]
+    assert b"Bcc" not in received.data
+
+
+def test_too_many_recipients_name_the_limit(make_sender, sink, sendmail):
+    server = make_sender(relay=sink.address, limits={"known_recipients": 2})
+    error = sendmail(server, USER, BOB, "eve@example.com", code=65).stderr
+    assert b"nothing was sent" in error and b"limits.known_recipients" in error
+    assert (inbox(server), queued(server), sink.messages()) == ([], [], [])

@@ -177,7 +177,8 @@ def test_refused_mail_is_returned(make_local, sendmail):
     assert [line["reply"] for line in server.events("sender")] == ["552", "552"]
     traced = json.loads(server.cli("--json", "trace", "--refused", "--from", server.events("sender")[0]["sender"]).stdout)["messages"]
     assert sum("too large" in event.get("reason", "") for message in traced for event in message["events"]) == 2
-    assert b"Status: 5.5.3" in returned(",".join(["carol"] * 101))
+    too_many = returned(",".join(["carol"] * 101))
+    assert b"Status: 5.5.3" in too_many and b"limits.known_recipients" in too_many
     assert b"Status: 5.5.4" in returned("-V", "x" * 200, "carol")
     assert b"Status: 5.1.3" in returned("a@b@c")
     count = len(inbox(server))

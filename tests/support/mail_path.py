@@ -135,6 +135,19 @@ def check_no_copy_has_the_bcc_field(site):
     assert [b"bcc:" in copy.lower() or b"secret" in copy for copy in copies] == [False] * 3
 
 
+def check_a_byte_order_mark_hides_no_field(site):
+    site.add(ANN, BOB, BOSS)
+
+    def reply(*fields):
+        return site.send(ANN, [BOB, PARTNER], "".join(f"{field}\r\n" for field in fields).encode() + b"\r\nText\r\n", ANN)[:9]
+
+    assert reply(f"\ufeffFrom: {BOSS}") == reply("Bcc: x", f"\ufeff\ufeffFrom: {BOSS}") == "550 5.7.1"
+    assert reply("\ufeffBcc: secret@example.net", f"From: {ANN}", "\ufeffSubject: marked") == OK
+    site.flush()
+    copies = [*site.folders(BOB)["INBOX"], *(text for _, _, text in site.relay.messages)]
+    assert [b"secret" not in copy and copy.endswith(b"\r\nSubject: marked\r\n\r\nText\r\n") for copy in copies] == [True] * 2
+
+
 def check_a_script_cannot_send_as_somebody_else(site):
     site.add(ANN, BOB, BOSS)
     site.put_script(ANN, f"""require ["editheader", "enotify", "vacation"];

@@ -43,3 +43,6 @@ def test_no_recipient_is_dropped_silently(jmap, user):
         assert submit(jmap, user, fields)["notCreated"]["s"]["type"] == "invalidEmail"
         assert submit(jmap, user, fields, envelope=envelope)["created"]
     assert submit(jmap, user, f'To: "me@home (" <{user}> (me@work, (x)), us: <@a.example,@b.example:{user}>;')["created"]
+    for line in ("bob@example.org", "Subject: x\r\n\ufeffCc: bob@example.org"):
+        assert submit(jmap, user, f"To: {user},\r\n{line}")["notCreated"]["s"]["type"] == "invalidEmail"
+    assert submit(jmap, user, f"To: {user}\r\nReferences: <a@example.org>\r\n<b@example.org>")["created"]

@@ -5,11 +5,13 @@
 #include "account/domain_settings.h"
 #include "base/local.h"
 #include "base/text/spelling.h"
+#include "base/utf8.h"
 #include "delivery/filter/spam_header.h"
 #include "delivery/intake/from.h"
 #include "delivery/intake/sender.h"
 #include "delivery/trace.h"
 #include "mime/address.h"
+#include "mime/newline.h"
 
 enum { USER_AGE_MAX_US = 1000 * 1000, MESSAGE_ID_BYTES_MAX = 1024 };
 
@@ -192,10 +194,33 @@ static int remove_fields(struct ph_delivery *delivery)
     return result == PH_OK ? read_header(delivery) : result;
 }
 
+/* Removes the byte order marks that editors put before a field. They would hide it from every check, and end the outgoing header. */
+static int remove_byte_order_marks(struct ph_delivery *delivery)
+{
+    struct ph_bytes rest = delivery->header;
+    struct ph_header_field field;
+    if (!ph_delivery_has(delivery, PH_ORIGIN_RELAYS) || delivery->is_resumed || ph_utf8_is_ascii(rest)) {
+        return PH_OK;
+    }
+    PH_LOCAL_BUF(kept, rest.len);
+    while (ph_header_next(&rest, &field)) {
+        struct ph_bytes unmarked = ph_after_byte_order_mark(field.whole);
+        struct ph_header_field hidden;
+        ph_buf_bytes(&kept,
+                     ph_header_next(&unmarked, &hidden) && hidden.name.len > 0 ? hidden.whole : field.whole);
+    }
+    if (kept.len + rest.len == delivery->header.len) {
+        return PH_OK;
+    }
+    PH_TRY(ph_delivery_replace_content(delivery, ph_buf_view(&kept), NULL, NULL));
+    return read_header(delivery);
+}
+
 int ph_intake_accept_header(struct ph_delivery *delivery)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     PH_TRY(read_header(delivery));
+    PH_TRY(remove_byte_order_marks(delivery));
     PH_TRY(check_author(delivery));
     PH_TRY(remove_fields(delivery));
     ph_intake_identify(delivery, delivery->header);

@@ -18,8 +18,10 @@
 #include "mime/content_value.h"
 #include "mime/date.h"
 #include "mime/newline.h"
+#include "mime/structure_parser.h"
+#include "mime/transfer.h"
 
-enum { PIECE_BYTES = 32768, LOOP_FIELD_BYTES = 32 };
+enum { PIECE_BYTES = 32768, LOOP_FIELD_BYTES = 32, STRUCTURE_TEXT_MAX = 1024 * 1024 };
 
 /* Reads the piece of SPOOL at OFFSET, into SPACE if the spool is a file. */
 static int read_piece(struct ph_spool *spool, uint64_t offset, uint8_t space[PIECE_BYTES],
@@ -72,6 +74,24 @@ static int read_header(struct ph_delivery *delivery, struct ph_spool *spool, str
     return ph_spool_read(spool, 0, header, (size_t)end.offset, &delivery->error);
 }
 
+/* Reads the next normalized LINES, and reports whether quoted-printable content follows them. */
+static bool precedes_quoted_printable(struct ph_structure_parser *parser, struct ph_header_end *end,
+                                      struct ph_bytes lines)
+{
+    const uint64_t before = end->offset;
+    ph_header_end_feed(end, lines);
+    const size_t header_len = (size_t)(end->offset - before);
+    ph_structure_parser_header(parser, ph_bytes_first(lines, header_len));
+    if (!end->is_found) {
+        return false;
+    }
+    ph_structure_parser_body(parser, ph_bytes_from(lines, header_len));
+    const struct ph_part *part = parser->frames[parser->depth].part;
+    struct ph_transfer transfer;
+    return parser->state == PH_STRUCTURE_CONTENT && part->kind == PH_PART_LEAF &&
+           ph_transfer_init(&transfer, part->encoding) && transfer.kind == PH_TRANSFER_QUOTED_PRINTABLE;
+}
+
 static int normalize(struct ph_delivery *delivery, bool folds, uint8_t space[PIECE_BYTES],
                      struct ph_header_end *out_end)
 {
@@ -79,6 +99,9 @@ static int normalize(struct ph_delivery *delivery, bool folds, uint8_t space[PIE
     struct ph_spool *normalized = ph_alloc(sizeof *normalized);
     PH_LOCAL_BUF(text, ph_line_normalize_room(PIECE_BYTES));
     struct ph_line_normalizer normalizer = {.folds = folds};
+    PH_LOCAL(ph_structure_parser_fini) struct ph_structure_parser parser = {0};
+    struct ph_buf no_fields = PH_BUF(0);
+    ph_structure_parser_begin(&parser, STRUCTURE_TEXT_MAX, true, &no_fields);
     *out_end = (struct ph_header_end){0};
     ph_spool_init(normalized, options->spool_directory, options->memory_max_bytes,
                   2 * delivery->spool.size + 2);
@@ -87,8 +110,15 @@ static int normalize(struct ph_delivery *delivery, bool folds, uint8_t space[PIE
         struct ph_bytes piece;
         PH_TRY(read_piece(&delivery->spool, offset, space, &piece, &delivery->error));
         ph_buf_clear(&text);
-        ph_line_normalize(&normalizer, piece, offset + piece.len == delivery->spool.size, &text);
-        ph_header_end_feed(out_end, ph_buf_view(&text));
+        const bool is_last = offset + piece.len == delivery->spool.size;
+        while (piece.len > 0) {
+            const struct ph_bytes line = ph_bytes_first(piece, ph_bytes_find(piece, '\n') + 1);
+            const size_t done = text.len;
+            piece = ph_bytes_from(piece, line.len);
+            ph_line_normalize(&normalizer, line, is_last && piece.len == 0, &text);
+            normalizer.is_quoted_printable =
+                precedes_quoted_printable(&parser, out_end, ph_bytes_from(ph_buf_view(&text), done)) && folds;
+        }
         PH_TRY(ph_spool_write(normalized, ph_buf_view(&text), &delivery->error));
     }
     return PH_OK;

@@ -15,6 +15,7 @@
 #include "jmap/blob/blobs.h"
 #include "jmap/email/email.h"
 #include "jmap/email/mail.h"
+#include "mime/newline.h"
 #include "mime/recipients.h"
 
 /* ---- Recipients ---- */
@@ -47,9 +48,16 @@ static int check_recipient_fields(struct ph_jmap_message *message, const json_t 
         return PH_OK;
     }
     PH_TRY(ph_jmap_message_fields(message, PH_BYTES(""), &fields));
-    while (ph_header_next(&fields, &field)) {
-        if (ph_bytes_has_word(PH_BYTES("To Cc Bcc"), field.name) &&
-            ph_mime_recipients_are_hidden(field.value)) {
+    for (bool is_list = false; ph_header_next(&fields, &field);) {
+        const bool is_marked = ph_after_byte_order_mark(field.whole).len < field.whole.len;
+        if (field.name.len == 0 && (is_list || is_marked) &&
+            ph_bytes_find(field.whole, '@') < field.whole.len) {
+            return ph_jmap_refusal_add(
+                refusal, "invalidEmail", NULL,
+                "a header line with an address is not indented, or starts with a byte order mark");
+        }
+        is_list = field.name.len == 0 ? is_list : ph_bytes_has_word(PH_BYTES("To Cc Bcc"), field.name);
+        if (is_list && ph_mime_recipients_are_hidden(field.value)) {
             return ph_jmap_refusal_add(
                 refusal, "invalidEmail", NULL,
                 "To, Cc or Bcc lacks a comma between addresses, or has an unclosed comment or bracket");

@@ -28,7 +28,9 @@ static struct ph_queue_result result_of(const struct ph_pickup_attempt *attempt,
         reply = PH_SMTP_REPLY_MAILBOX_FULL_FOR_GOOD;
     }
     if (reply == PH_SMTP_REPLY_TOO_MANY_RECIPIENTS) { /* a retry would not help */
-        return (struct ph_queue_result){PH_QUEUE_FAILED, "5.5.3", "", "Too many recipients", false};
+        return (struct ph_queue_result){
+            PH_QUEUE_FAILED, "5.5.3", "",
+            "Too many recipients; split the list, or raise limits.known_recipients", false};
     }
     struct ph_queue_result result = {ph_smtp_reply_code(reply) < PERMANENT ? PH_QUEUE_PENDING
                                                                            : PH_QUEUE_FAILED,

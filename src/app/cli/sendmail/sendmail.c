@@ -156,8 +156,12 @@ static int send_recipient(struct command *command, size_t index)
             return EX_OK;
         }
     }
-    int code = ph_sendmail_report(link, recipient.text, EX_NOUSER);
-    return strstr(link->reply, " 4.5.3 ") != NULL ? EX_DATAERR : code; /* too many: a retry would not help */
+    if (strstr(link->reply, " 4.5.3 ") != NULL) { /* a retry would not help */
+        return ph_sendmail_fail(
+            link, EX_DATAERR,
+            "too many recipients, so nothing was sent; split the list, or raise limits.known_recipients");
+    }
+    return ph_sendmail_report(link, recipient.text, EX_NOUSER);
 }
 
 /* PH_EUNKNOWN_OUTCOME: the server has closed the connection, and may have sent the reason. */
