@@ -59,11 +59,17 @@ static void release(struct lookup *lookup)
             merged.count++;
         }
     }
+    bool is_unproven = true;
     for (unsigned i = 0; i < VERSIONS; i++) {
         if (lookup->parts[i].is_asked) {
+            is_unproven = is_unproven && lookup->parts[i].answer.is_unproven;
             merge_status(&merged, &lookup->parts[i].answer);
         }
         ph_arena_fini(&lookup->parts[i].arena);
+    }
+    if (is_unproven) {
+        snprintf(merged.reason, sizeof merged.reason,
+                 "the name server sent only empty answers; check that it allows recursion");
     }
     merged.status = merged.count > 0 ? PH_DNS_FOUND : merged.status;
     lookup->done(lookup->ctx, &merged);

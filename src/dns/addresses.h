@@ -20,8 +20,8 @@ struct ph_host_addresses {
     enum ph_dns_status status;
     bool is_secure; /* every answer that arrived is secure */
     uint32_t ttl_seconds;
-    char alias_target[PH_HOST_NAME_MAX]; /* empty if the name is not an alias */
-    char reason[200];
+    char alias_target[PH_HOST_NAME_MAX];           /* empty if the name is not an alias */
+    char reason[200];                              /* empty unless an address may be missing */
     struct ph_address list[PH_HOST_ADDRESSES_MAX]; /* IPv4 and IPv6 alternate; the ports are 0 */
     unsigned count;
 };

@@ -118,20 +118,25 @@ int ph_dns_read(const uint8_t *answer, size_t len, enum ph_dns_type type, struct
     return PH_OK;
 }
 
-bool ph_dns_has_signed_denial(struct ph_bytes response)
+bool ph_dns_has_authority(struct ph_bytes response, int type)
 {
     ns_msg message;
-    bool has_proof = false;
-    bool has_signature = false;
     if (response.len > PH_DNS_ANSWER_MAX || ns_initparse(response.ptr, (int)response.len, &message) != 0) {
         return false;
     }
     ns_rr record;
     for (int i = 0; ns_parserr(&message, ns_s_ns, i, &record) == 0; i++) {
-        has_proof = has_proof || ns_rr_type(record) == ns_t_nsec || ns_rr_type(record) == ns_t_nsec3;
-        has_signature = has_signature || ns_rr_type(record) == ns_t_rrsig;
+        if ((int)ns_rr_type(record) == type) {
+            return true;
+        }
     }
-    return has_proof && has_signature;
+    return false;
+}
+
+bool ph_dns_has_signed_denial(struct ph_bytes response)
+{
+    return (ph_dns_has_authority(response, ns_t_nsec) || ph_dns_has_authority(response, ns_t_nsec3)) &&
+           ph_dns_has_authority(response, ns_t_rrsig);
 }
 
 struct lookup {

@@ -50,6 +50,8 @@ int ph_dns_find(struct ph_dns *dns, const char *name, enum ph_dns_type type,
 int ph_dns_find_names(struct ph_dns *dns, const char *address, struct ph_dns_records *out_records,
                       struct ph_error *err) PH_MUST_USE;
 
+/* Reports whether the authority section of RESPONSE has a record of TYPE. */
+bool ph_dns_has_authority(struct ph_bytes response, int type);
 /* Reports whether the authority section of RESPONSE has NSEC or NSEC3 records and signatures. It validates nothing. */
 bool ph_dns_has_signed_denial(struct ph_bytes response);
 

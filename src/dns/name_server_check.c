@@ -42,7 +42,8 @@ static void on_result(void *ctx, int status, struct ub_result *result)
 {
     struct check *check = ctx;
     struct ph_bytes records[PH_DNS_ANSWER_RECORDS_MAX];
-    check->has_resolved |= ph_unbound_answer(status, result, records).status != PH_DNS_FAILED;
+    const struct ph_dns_answer answer = ph_unbound_answer(status, result, records);
+    check->has_resolved |= answer.status != PH_DNS_FAILED && !answer.is_unproven;
     check->lookups--;
     ub_resolve_free(result);
 }

@@ -34,7 +34,9 @@ enum { PH_DNS_ANSWER_RECORDS_MAX = 128 };
 
 struct ph_dns_answer {
     enum ph_dns_status status;
-    bool is_secure;           /* DNSSEC proves the records, or their absence */
+    bool is_secure; /* DNSSEC proves the records, or their absence */
+    bool
+        is_unproven; /* NO_DATA without a SOA record, as from dnsmasq, but also from a server without recursion */
     uint32_t ttl_seconds;     /* the remaining lifetime */
     const char *alias_target; /* where the name's CNAME chain ends, with a final dot; NULL if it has none */
     const char *reason;       /* for BOGUS and FAILED; otherwise empty */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/path_error.h"
+#include "dns/dns.h"
 #include "dns/unbound-private.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -183,9 +184,18 @@ struct ph_dns_answer ph_unbound_answer(int status, const struct ub_result *resul
     if (result->rcode != ns_r_noerror && result->rcode != ns_r_nxdomain) {
         return (struct ph_dns_answer){.status = PH_DNS_FAILED, .reason = "timeout or server failure"};
     }
+    /* libunbound takes a forwarder's referral (RFC 2308 section 2.2) for an answer, and empties one to the root. */
+    const struct ph_bytes packet = ph_bytes_of(result->answer_packet, (size_t)result->answer_len);
+    const bool is_unproven =
+        !result->havedata && !result->nxdomain && !result->secure && !ph_dns_has_authority(packet, ns_t_soa);
+    if (is_unproven && ph_dns_has_authority(packet, ns_t_ns)) {
+        return (struct ph_dns_answer){.status = PH_DNS_FAILED,
+                                      .reason = "the name server sent a referral; it must allow recursion"};
+    }
     struct ph_dns_answer answer = {
         .status = result->nxdomain ? PH_DNS_NO_DOMAIN : PH_DNS_NO_DATA,
         .is_secure = result->secure != 0,
+        .is_unproven = is_unproven,
         .ttl_seconds = result->ttl > 0 ? (uint32_t)result->ttl : 0,
         .alias_target = result->canonname,
         .reason = "",

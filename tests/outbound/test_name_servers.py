@@ -8,7 +8,7 @@ import types
 
 import pytest
 from dns import message as dns_message
-from dns import rcode, rdatatype
+from dns import rcode, rdatatype, rrset
 from incoming import connection
 from support.name_server import NameServer
 from network import new_address
@@ -20,6 +20,7 @@ from support.problems import assert_reported, repairing
 from support.process import until
 
 MISMATCH = "ab" * 32  # no peer has this key, so mail arrives only without DANE
+EMPTY_BODY_HASH = b"frcCV1k9oG9oKj3dpUqdJg1PxRT2RSN/XKdLCPjaYaY="
 
 
 class Scripted(Forwarder):
@@ -39,6 +40,10 @@ class Scripted(Forwarder):
             self.socket.sendto(reply.to_wire(), client_address)
         elif self.fault == "denies without proof" and kind == rdatatype.TLSA:
             reply.set_rcode(rcode.NXDOMAIN)
+            self.socket.sendto(reply.to_wire(), client_address)
+        elif self.fault in ("empty", "refers to the root", "refers") or (self.fault == "refers for keys" and "._domainkey." in name):
+            zone = "." if self.fault == "refers to the root" else name.split(".", name.count(".") - 1)[-1]
+            reply.authority += [] if self.fault == "empty" else [rrset.from_text(zone, 3600, "IN", "NS", "ns.test.")]
             self.socket.sendto(reply.to_wire(), client_address)
         elif self.fault == "slow" and name.startswith("slow.") and kind == rdatatype.MX:
             threading.Timer(3.5, super().finish_request, (request, client_address)).start()  # longer than a server takes to count as down
@@ -150,10 +155,29 @@ def test_the_only_server_is_a_problem_until_it_replies(dns, forwarder, make_sink
         only.fault = None
 
 
-def test_a_refusal_goes_to_the_next_server(dns, forwarder, make_sink, make_sender):
+@pytest.mark.parametrize("fault", ["refers", "refers to the root", "empty"])
+def test_a_server_without_recursion_bounces_no_mail(dns, forwarder, make_sender, fault):
+    server = make_sender(dns=in_order(dns, forwarder(fault), dnssec="off"))
+    assert "recursion" in expect(server, {"example.net": "deferred 4.4.3"})["example.net"]["reply"]
+
+
+def test_a_referral_does_not_deny_a_dkim_key(dns, forwarder, make_sender):
+    dns.publish('example.com. TXT "v=spf1 -all"\n_dmarc.example.com. TXT "v=DMARC1; p=reject"')
+    only = forwarder("refers for keys")
+    server = make_sender(dns=in_order(dns, only, dnssec="off"), sender_auth={"dmarc": True, "dmarc_reject": "reject"})
+    signature = b"DKIM-Signature: v=1; a=rsa-sha256; d=example.com; s=s; h=from; bh=" + EMPTY_BODY_HASH + b"; b=AAAA\r\n"
+    with connection(server, source=new_address()) as client:
+        client.mail("carol@example.com")
+        client.rcpt(USER)
+        assert client.data(signature + letter(sender="carol@example.com", body=""))[0] == 250
+    assert [(event["dkim"], event["dmarc"]) for event in server.events("sender-auth")] == [("temperror", "temperror")]
+
+
+@pytest.mark.parametrize("fault", ["refuses", "refers"])
+def test_a_refusal_goes_to_the_next_server(dns, forwarder, make_sink, make_sender, fault):
     host = make_sink().host
     dns.publish(f"plain.test. A {host}\ndane.test. A {host}\n_25._tcp.dane.test. TLSA 3 1 1 {MISMATCH}")
-    server = make_sender(dns=in_order(dns, forwarder("refuses"), dns))
+    server = make_sender(dns=in_order(dns, forwarder(fault), dns))
     expect(server, {"plain.test": SENT, "dane.test": "deferred 4.7", "missing.test": "failed 5.1.2"})
     assert not server.events("name-server-down") + server.events("dnssec-unavailable")
 
@@ -197,6 +221,7 @@ def test_doctor_tests_each_server(dns, forwarder, make_sender):
         f"{new_address()}:53": "the name server {} does not reply",
         forwarder("silent").address: "the name server {} does not reply",
         forwarder("refuses").address: "the name server {} refuses or fails lookups",
+        forwarder("refers to the root").address: "the name server {} refuses or fails lookups",
         forwarder("strips signatures").address: "DNSSEC does not work through the name server {}: cannot validate the keys",
         forwarder("denies without proof").address: "DNSSEC does not work through the name server {}: it returns no signed proof",
     }
