@@ -124,6 +124,7 @@ int64_t ph_oidc_now_seconds(const struct ph_oidc *oidc)
 int ph_oidc_check_signature(struct ph_oidc *oidc, const struct ph_jwt *jwt, struct ph_error *err)
 {
     unsigned version = 0;
+    bool has_keys = true;
     for (unsigned attempt = 0; attempt < 2; attempt++) {
         json_auto_t *keys = NULL;
         const int result = ph_oidc_provider_keys(oidc->provider, &version, &keys, err);
@@ -134,8 +135,10 @@ int ph_oidc_check_signature(struct ph_oidc *oidc, const struct ph_jwt *jwt, stru
         if (result == PH_EUNAVAILABLE) {
             return result;
         }
+        has_keys = result == PH_OK ? json_array_size(keys) > 0 : has_keys;
     }
-    return ph_fail(err, PH_EDENIED, "none of the provider's keys verifies the token's signature");
+    return has_keys ? ph_fail(err, PH_EDENIED, "none of the provider's keys verifies the token's signature")
+                    : ph_fail(err, PH_EUNAVAILABLE, "the provider's JWK set has no keys");
 }
 
 static int introspect(struct ph_oidc *oidc, struct ph_bytes token, json_t **out_claims, struct ph_error *err)

@@ -349,7 +349,13 @@ static int fetch_keys(struct ph_oidc_provider *provider, struct ph_error *err)
         provider->keys_version++;
         provider->keys_us = now_us(provider);
         pthread_mutex_unlock(&provider->lock);
-        ph_problem_clear(provider->options->log, PH_PROBLEM_OIDC, NULL);
+        /* An empty set replaces the cached one too, because the provider may have withdrawn its keys. */
+        if (json_array_size(json_object_get(set, "keys")) > 0) {
+            ph_problem_clear(provider->options->log, PH_PROBLEM_OIDC, NULL);
+        } else {
+            ph_fail(err, PH_EUNAVAILABLE, "%.120s: the JWK set has no keys", url);
+            (void)report(provider, false, err);
+        }
     }
     json_decref(set);
     free(url);

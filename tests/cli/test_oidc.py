@@ -185,6 +185,16 @@ def test_key_rotation_with_few_fetches(serve, provider):
     assert provider.requests.count("/realm/keys") == 1 + 3
 
 
+def test_an_empty_key_set_defers_logins(serve, provider):
+    server = serve(auth={"failures": 3}, retry_seconds=0, cache_seconds=0)
+    token, keys = provider.token(USER), provider.keys
+    provider.keys = {}
+    assert [with_token(server, protocol, token) for protocol in PROTOCOLS] == [TEMPORARY] * 5
+    with repairing(server, "oidc", "no keys"):
+        provider.keys = keys
+        assert with_token(server, "imap", token) == OK
+
+
 def test_a_changed_client_secret_needs_no_restart(serve, provider, tmp_path):
     server = serve(client_id=CLIENT, cache_seconds=0)
     provider.active = {"opaque": provider.claims(USER, active=True)}
