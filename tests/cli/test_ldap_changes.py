@@ -186,6 +186,21 @@ def test_a_successor_does_not_inherit_the_groups_of_a_disabled_entry(site, slapd
     assert leaver in str(site.server.events("ldap-ambiguous"))
 
 
+def test_a_successor_does_not_inherit_the_groups_of_a_former_user(site, slapd):
+    leaver = person(slapd, "leaver", ANN)
+    other_entry = slapd.add(f"uid=admin-bob,{BASE}", "account", mail=BOB)  # it never had an account, so it stands for its address
+    person(slapd, "bob", BOB)
+    slapd.add(f"cn=board,{BASE}", "groupOfNames", mail=BOARD, member=[leaver, other_entry])
+    assert site.receive(BOARD, "before") == 250 and site.inbox(ANN) == ["before"]
+    former_id = slapd.id_of(leaver)
+    slapd.delete(leaver)
+    slapd.add(leaver, "account", mail=ANN, entryUUID=former_id)  # enabled, but outside ldap.user_filter
+    person(slapd, "successor", ANN)
+    assert site.receive(BOARD, "first") == 250 and site.login(ANN) == OK and site.receive(BOARD, "second") == 250
+    assert (site.inbox(ANN), site.inbox(BOB)) == ([], ["before", "first", "second"])
+    assert leaver in str(site.server.events("ldap-ambiguous"))
+
+
 def test_the_groups_and_aliases_of_a_disabled_entry_reach_only_its_own_account(site, slapd):
     leaver = person(slapd, "leaver", ANN, pwdAccountLockedTime=LOCKED, mailAlternateAddress=PAYROLL)
     slapd.add(f"cn=board,{BASE}", "groupOfNames", mail=BOARD, member=leaver)

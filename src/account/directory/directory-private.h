@@ -56,8 +56,8 @@ int ph_directory_check_dn(const struct ph_directory_lookup *lookup,
 int ph_directory_check_id(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
                           bool has_account) PH_MUST_USE;
 void ph_directory_add_target(struct ph_buf *rows, struct ph_bytes target);
-/* These two add the address of a group's member or an alias's owner to ROWS. They skip a disabled entry whose address has passed to
- * another one, because the new holder must not inherit its mail and rights. */
+/* These two add the address of a group's member or an alias's owner to ROWS. They skip an entry that is disabled or has an account,
+ * if its address has passed to another one, because the new holder must not inherit its mail and rights. */
 int ph_directory_add_user(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
                           struct ph_buf *rows) PH_MUST_USE;
 int ph_directory_add_entry(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry,

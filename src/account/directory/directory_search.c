@@ -357,7 +357,7 @@ bool ph_directory_is_ambiguity(const struct ph_error *err)
            ph_bytes_starts(ph_bytes_str(err->text), ph_bytes_str(AMBIGUOUS));
 }
 
-/* Reports whether the address of the disabled USER now reaches another entry. USER's entry may be outside the base DN or the filter. */
+/* Reports whether the address of USER now reaches another entry. USER's entry may be outside the base DN or the filter. */
 static int has_successor(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
                          bool *out_has)
 {
@@ -383,7 +383,13 @@ int ph_directory_add_user(const struct ph_directory_lookup *lookup, const struct
                           struct ph_buf *rows)
 {
     bool is_replaced = false;
-    if (user->is_disabled && user->address.len > 0) {
+    struct ph_bytes linked = {0};
+    /* An enabled entry without an account, such as a contact or an administrator's second entry, stands for its address. */
+    if (!user->is_disabled && user->address.len > 0 && user->id.len > 0) {
+        PH_TRY(ph_store_directory_link_get(lookup->directory->accounts->db, user->id, lookup->arena, &linked,
+                                           lookup->err));
+    }
+    if ((user->is_disabled || linked.len > 0) && user->address.len > 0) {
         const int result = ph_directory_check_domain(lookup, user->address);
         PH_TRY(result == PH_OK          ? has_successor(lookup, user, &is_replaced)
                : result == PH_ENOTFOUND ? PH_OK
@@ -392,8 +398,9 @@ int ph_directory_add_user(const struct ph_directory_lookup *lookup, const struct
     if (is_replaced) {
         ph_log_event(
             lookup->directory->options.log, PH_LOG_WARNING, "ldap-ambiguous",
-            "%.120s is disabled and another entry has its address %.120s, so its groups and aliases skip it",
-            ph_arena_strdup(lookup->arena, user->dn), ph_arena_strdup(lookup->arena, user->address));
+            "%.120s is %s and another entry has its address %.120s, so its groups and aliases skip it",
+            ph_arena_strdup(lookup->arena, user->dn), user->is_disabled ? "disabled" : "a former user",
+            ph_arena_strdup(lookup->arena, user->address));
     } else if (user->address.len > 0) {
         ph_directory_add_target(rows, user->address);
     }
