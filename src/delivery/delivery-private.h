@@ -145,11 +145,11 @@ static inline bool ph_delivery_has_reply_each(const struct ph_delivery *delivery
     return delivery->origin.entry == PH_ENTRY_LMTP || delivery->is_resumed;
 }
 
-/* Reports whether a bounce or another report may go to the sender, who is often forged in spam. */
+/* Reports whether a bounce or another report may go to the sender, who is often forged in spam from outside. */
 static inline bool ph_delivery_may_report(const struct ph_delivery *delivery)
 {
     return !ph_delivery_has(delivery, PH_ORIGIN_AUTOMATIC) &&
-           (!delivery->verdict.spam.is_spam || ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN));
+           (!delivery->verdict.spam.is_spam || ph_delivery_has(delivery, PH_ORIGIN_RELAYS));
 }
 
 /* Reports whether the message waits in the queue before any recipient gets it. */

@@ -3,6 +3,9 @@
 
 import concurrent.futures
 import contextlib
+import itertools
+import pwd
+import re
 import smtplib
 import ssl
 import struct
@@ -158,6 +161,38 @@ def test_every_modification_is_applied_and_the_next_milter_sees_it(make_milter, 
 
 
 @pytest.mark.asan
+def test_a_milter_gets_the_lines_of_a_header_that_are_not_fields(make_milter, filtered):
+    milter = make_milter({"E": packet("h", "X-Seen", "yes") + CONTINUE})
+    server = filtered(milter)
+    cases = {
+        b"one\r\ntwo\r\n": (b"", b"one\r\ntwo\r\n"),
+        b" one\r\n\r\ntwo\r\n": (b"", b" one\r\n\r\ntwo\r\n"),
+        b"Subject: a\r\none\r\n": (b"Subject: a\r\n", b"one\r\n"),
+        b"Subject: a\r\none\r\n\r\ntwo\r\n": (b"Subject: a\r\n", b"one\r\n\r\ntwo\r\n"),
+        b"From a b\r\nTo: c\r\nd\r\n e\r\nCc: f\r\n\r\none\r\n": (
+            b"X-Invalid-Line: From a b\r\nTo: c\r\nX-Invalid-Line: d\r\n e\r\nCc: f\r\n", b"one\r\n"),
+    }
+    for message, (fields, body) in cases.items():
+        milter.received.clear()
+        assert refusal(server, message) is None
+        shown = "".join("{}: {}\n".format(*texts(field)) for field in milter.arguments("L"))
+        assert (shown.replace("\n", "\r\n").encode(), b"".join(milter.arguments("B"))) == (fields, body)
+        assert inbox(server)[-1].endswith(b" +0000\r\n" + fields + b"X-Seen: yes\r\n\r\n" + body)
+
+
+@pytest.mark.extended
+def test_no_line_reaches_the_reader_unless_the_milter_got_it(make_milter, filtered):
+    milter = make_milter()
+    server = filtered(milter)
+    shown = []
+    with connection(server) as client:
+        for kinds in itertools.product((b"Name: %s", b"%s", b" %s", b"a b: %s", b"%.0s"), repeat=3):
+            milter.received.clear()
+            client.sendmail(STRANGER, [USER], b"".join(kind % (b"line%d" % number) + b"\r\n" for number, kind in enumerate(kinds)))
+            shown.append(re.findall(rb"line\d", b"".join(milter.arguments("L") + milter.arguments("B"))))
+    assert [re.findall(rb"line\d", message) for message in inbox(server)] == shown
+
+
 def test_a_long_field_is_shortened_only_for_the_milter(make_milter, filtered):
     folded = ",\r\n ".join(f"member{number}@example.com" for number in range(4000))
     fields = {"To": folded, "Cc": folded, "Bcc": folded, "Subject": "x" * 70_000, "X-Fits": "y" * 59_993}
@@ -250,6 +285,22 @@ def test_only_a_verdict_that_the_milter_wrote_files_into_junk(make_milter, filte
         milter.script["E"] = packet("h", field, value) + CONTINUE
         receive(server, [USER], MESSAGE)
     assert (len(inbox(server)), len(messages_in(server, "Junk"))) == (2, 3)
+
+
+def test_a_trusted_sender_gets_the_bounce_of_mail_that_was_taken_for_spam(make_milter, make_sender, make_peer, sendmail):
+    milter = make_milter({"E": packet("h", "X-Spam", "Yes") + CONTINUE})
+    server = make_sender(relay=make_peer(RCPT="550 5.1.1 unknown").address, outbound={"relay_networks": ["127.0.0.2/32"]},
+                         milters=[{"address": milter.address, "protocols": ["smtp", "submission", "sendmail"]}])
+    server.alias_add(CAROL, "forward@example.net")
+    receive(server, [CAROL], sender=USER)  # anyone can claim that sender
+    until(lambda: server.events("outbound") and not queued(server))
+    assert inbox(server) == []
+    submit(server, ["user@example.net"])
+    receive(server, ["network@example.net"], sender=USER, source="127.0.0.2")
+    sendmail(server, "-f", USER, "program@example.net", user=pwd.getpwnam("root"))
+    until(lambda: len(server.events("outbound")) == 4 and not queued(server))
+    bounced = re.findall(rb"Final-Recipient: rfc822; ?(\w+)@", b"".join(inbox(server)))
+    assert sorted(bounced) == [b"network", b"program", b"user"]
 
 
 def test_quarantine_holds_the_whole_message_until_it_is_released(make_milter, make_sender, make_sink):

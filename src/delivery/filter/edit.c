@@ -6,6 +6,7 @@
 #include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/delivery-private.h"
+#include "mime/header.h"
 
 enum { PIECE_BYTES = 32768 };
 
@@ -64,11 +65,11 @@ int ph_delivery_write_spool(struct ph_delivery *delivery, struct ph_spool *sourc
     return PH_OK;
 }
 
-int ph_delivery_replace_content(struct ph_delivery *delivery, struct ph_bytes fields, struct ph_spool *body,
-                                struct ph_error *err)
+/* Without BODY, the body is the old content from OLD_BODY_AT on. */
+static int replace_content(struct ph_delivery *delivery, struct ph_bytes fields, struct ph_spool *body,
+                           uint64_t old_body_at, struct ph_error *err)
 {
     PH_LOCAL(ph_spool_fini) struct ph_spool old = delivery->spool; /* FIELDS may point into it */
-    const uint64_t old_body_at = ph_delivery_header_bytes(delivery);
     ph_spool_init(&delivery->spool, delivery->shared->options.spool_directory,
                   delivery->shared->options.memory_max_bytes, old.size_max);
     ph_summary_clear(&delivery->summary);
@@ -79,6 +80,35 @@ int ph_delivery_replace_content(struct ph_delivery *delivery, struct ph_bytes fi
     PH_TRY(ph_delivery_write(delivery, is_unterminated ? PH_BYTES("\r\n\r\n") : PH_BYTES("\r\n"), err));
     return body != NULL ? ph_delivery_write_spool(delivery, body, 0, err)
                         : ph_delivery_write_spool(delivery, &old, old_body_at, err);
+}
+
+int ph_delivery_replace_content(struct ph_delivery *delivery, struct ph_bytes fields, struct ph_spool *body,
+                                struct ph_error *err)
+{
+    return replace_content(delivery, fields, body, ph_delivery_header_bytes(delivery), err);
+}
+
+int ph_delivery_repair_header(struct ph_delivery *delivery, struct ph_error *err)
+{
+    struct ph_bytes fields;
+    struct ph_header_field field;
+    PH_TRY(ph_delivery_header(delivery, &fields, err));
+    size_t fields_end = 0;
+    bool is_valid = true;
+    for (struct ph_bytes rest = fields; ph_header_next(&rest, &field);) {
+        fields_end = field.name.len > 0 ? fields.len - rest.len : fields_end;
+        is_valid = is_valid && field.name.len > 0;
+    }
+    if (is_valid) {
+        return PH_OK;
+    }
+    PH_LOCAL_BUF(repaired, SIZE_MAX / 2);
+    for (struct ph_bytes rest = ph_bytes_first(fields, fields_end); ph_header_next(&rest, &field);) {
+        ph_buf_str(&repaired, field.name.len > 0 ? "" : "X-Invalid-Line: ");
+        ph_buf_bytes(&repaired, field.whole);
+    }
+    return replace_content(delivery, ph_buf_view(&repaired), NULL,
+                           fields_end < fields.len ? fields_end : ph_delivery_header_bytes(delivery), err);
 }
 
 void ph_delivery_add_trace_field(struct ph_delivery *delivery, struct ph_bytes field)

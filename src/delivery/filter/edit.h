@@ -28,6 +28,9 @@ void ph_delivery_init_spool(const struct ph_delivery *delivery, struct ph_spool 
  * fails with the same error. */
 int ph_delivery_replace_content(struct ph_delivery *delivery, struct ph_bytes fields, struct ph_spool *body,
                                 struct ph_error *err) PH_MUST_USE;
+/* Leaves only fields in the header: other lines get a field name, or start the body if no field follows them. No field moves, so
+ * earlier checks of the header still hold. Fails like ph_delivery_replace_content. */
+int ph_delivery_repair_header(struct ph_delivery *delivery, struct ph_error *err) PH_MUST_USE;
 /* Adds FIELD, which ends in CRLF, above this server's Received field in every copy. It does not copy the message. */
 void ph_delivery_add_trace_field(struct ph_delivery *delivery, struct ph_bytes field);
 /* The fields added that way. */

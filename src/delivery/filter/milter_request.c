@@ -85,7 +85,9 @@ static int read_body(void *ctx, uint64_t offset, void *out, size_t len, struct p
 static void add_content(struct ph_milter_session *session, struct ph_delivery *delivery)
 {
     struct ph_milter_request *request = &session->request;
-    if (ph_delivery_header(delivery, &request->fields, &request->error) != PH_OK) {
+    /* The protocol has only fields and a body. Any other text would reach the reader unscanned. */
+    if (ph_delivery_repair_header(delivery, &request->error) != PH_OK ||
+        ph_delivery_header(delivery, &request->fields, &request->error) != PH_OK) {
         (void)ph_fail(&request->error, PH_EBUSY, "cannot read the message: %s", request->error.text);
     }
     ph_delivery_init_spool(delivery, &session->new_body);
