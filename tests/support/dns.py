@@ -9,6 +9,7 @@ import threading
 
 TYPES = {"A": 1, "CNAME": 5, "PTR": 12, "MX": 15, "TXT": 16, "AAAA": 28, "TLSA": 52}
 ADDRESS = "127.77.0.53"
+ROOT_SOA = b"\0" + struct.pack(">HHIH", 6, 1, 0, 22) + bytes(22)  # an empty answer without it proves nothing
 
 
 def name_octets(name):
@@ -70,8 +71,8 @@ class NameServer:
         for value in values:
             data = data_octets(kind, value)
             answers += struct.pack(">HHHIH", 0xC00C, asked, 1, 60, len(data)) + data
-        header = question[:2] + struct.pack(">HHHHH", 0x8580, 1, len(values), 0, 0)
-        return header + question[12:at + 5] + answers
+        header = question[:2] + struct.pack(">HHHHH", 0x8580, 1, len(values), 0 if values else 1, 0)
+        return header + question[12:at + 5] + (answers or ROOT_SOA)
 
     def prefix(self):
         """What runs a command that asks here; needs root."""
