@@ -53,6 +53,7 @@ struct ph_appender {
     struct ph_reservation *first; /* not written yet, in the order of places */
     struct ph_reservation *last;
     bool is_broken;
+    struct ph_segment_row committing; /* the writer's; number 0: the commit has no new content */
 
     /* The thread that syncs. */
     struct ph_thread thread;
@@ -275,11 +276,14 @@ static int begin(void *ctx, struct ph_plan *plan)
     struct ph_appender *a = ctx;
     pthread_mutex_lock(&a->lock);
     int result = a->is_broken ? PH_EUNAVAILABLE : PH_OK;
+    a->committing.number = 0;
     if (result == PH_OK) {
         for (struct ph_open_segment *segment = a->segments; segment != NULL; segment = segment->next) {
             if (segment->is_dirty) {
                 ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_SEGMENT_MARK, ph_i64(segment->file->number),
                             ph_i64((int64_t)segment->end), ph_i64((int64_t)segment->synced));
+                a->committing = (struct ph_segment_row){
+                    .number = segment->file->number, .size = segment->written, .verified = segment->synced};
             }
         }
         a->is_sync_wanted = set_targets(a);
@@ -302,9 +306,11 @@ static void log_broken(struct ph_appender *a)
     ph_log_end(&line);
 }
 
+/* The writer passes the result of its commit as the code of ERR. */
 static int finish(void *ctx, struct ph_error *err)
 {
     struct ph_appender *a = ctx;
+    const bool is_committed = err->code == PH_OK;
     pthread_mutex_lock(&a->lock);
     while (!a->is_sync_done) {
         ph_cond_wait(&a->sync_done, &a->lock);
@@ -323,6 +329,9 @@ static int finish(void *ctx, struct ph_error *err)
         ph_cond_broadcast(&a->made);
     }
     pthread_mutex_unlock(&a->lock);
+    if (is_committed && result == PH_OK && a->committing.number != 0 && a->options.committed != NULL) {
+        a->options.committed(a->options.ctx, &a->committing);
+    }
     if (is_new_break) {
         log_broken(a);
     }

@@ -35,6 +35,9 @@ struct ph_appender_options {
     bool writes_zeros;    /* ahead of the end: where ph_segment_files_overwrite_in_place */
     /* Called when ph_appender_care has something to do; short, on any thread. */
     void (*wants_care)(void *ctx);
+    /* Called on the writer's thread after a commit with new content, before it is acknowledged. ROW has the number, and lower bounds
+     * of the committed size and verified mark. May be NULL. */
+    void (*committed)(void *ctx, const struct ph_segment_row *row);
     void *ctx;
 };
 

@@ -418,6 +418,7 @@ static int make_appender(struct recovery *r, struct ph_error *err)
         .next_number = r->number_max + 1,
         .writes_zeros = ph_segment_files_overwrite_in_place(store->files),
         .wants_care = ph_segment_wants_care,
+        .committed = ph_segment_rollback_committed,
         .ctx = store,
     };
     return ph_appender_new(&options, &store->appender, err);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The witness is written on open, on close and once per compaction interval, so deliveries pay nothing for it. It is never synced:
- * it only repeats what is already durable, and a torn one fails its checksum and counts as missing.
+ * The witness is written on open, on close and after each commit with new content, which costs that commit one system call. It is
+ * never synced: it only repeats what is already durable, and a torn one fails its checksum and counts as missing.
  */
 #include "blob/segment/rollback.h"
 
@@ -31,10 +31,10 @@ struct mark {
 /* The file, little-endian. Each checksum covers all words before it. 0.3.0 reads and writes only the first three. */
 enum { WORD_NUMBER, WORD_VERIFIED, WORD_CHECK, WORD_SIZE, WORD_SIZE_CHECK, WORDS };
 
-static int open_witness(const struct ph_segment_store *store, int flags)
+static int open_witness(const char *data_directory, int flags)
 {
     char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/segment-mark", store->options.data_directory);
+    snprintf(path, sizeof path, "%s/segment-mark", data_directory);
     return open(path, flags | O_NOFOLLOW | O_CLOEXEC, 0600);
 }
 
@@ -43,10 +43,10 @@ static uint64_t check_of(const uint64_t words[WORDS], size_t count)
     return htole64(ph_check(ph_bytes_of(words, count * sizeof *words)));
 }
 
-static struct mark read_witness(const struct ph_segment_store *store)
+static struct mark read_witness(const char *data_directory)
 {
     uint64_t words[WORDS] = {0};
-    int fd = open_witness(store, O_RDONLY);
+    int fd = open_witness(data_directory, O_RDONLY);
     if (fd < 0) {
         return (struct mark){0};
     }
@@ -58,16 +58,33 @@ static struct mark read_witness(const struct ph_segment_store *store)
                     : (struct mark){0};
 }
 
-static void write_witness(const struct ph_segment_store *store, struct mark mark)
+static void write_witness(struct ph_segment_store *store, struct mark mark)
 {
     uint64_t words[WORDS] = {htole64(mark.number), htole64(mark.verified)};
     words[WORD_CHECK] = check_of(words, WORD_CHECK);
     words[WORD_SIZE] = htole64(mark.size);
     words[WORD_SIZE_CHECK] = check_of(words, WORD_SIZE_CHECK);
-    int fd = open_witness(store, O_WRONLY | O_CREAT);
-    if (fd >= 0) {
-        (void)!pwrite(fd, words, sizeof words, 0);
-        close(fd);
+    if (store->witness < 0) {
+        store->witness = open_witness(store->options.data_directory, O_WRONLY | O_CREAT);
+    }
+    if (store->witness >= 0) {
+        (void)!pwrite(store->witness, words, sizeof words, 0);
+    }
+}
+
+static void close_witness(struct ph_segment_store *store)
+{
+    if (store->witness >= 0) {
+        close(store->witness);
+        store->witness = -1;
+    }
+}
+
+void ph_segment_rollback_committed(void *ctx, const struct ph_segment_row *row)
+{
+    struct ph_segment_store *store = ctx;
+    if (store->options.data_directory != NULL) {
+        write_witness(store, (struct mark){row->number, row->verified, row->size});
     }
 }
 
@@ -76,6 +93,7 @@ void ph_segment_rollback_note(struct ph_segment_store *store)
     PH_LOCAL_ARENA(arena);
     struct ph_segment_list list;
     struct ph_error ignored = {0};
+    close_witness(store); /* the file may have been removed */
     if (store->options.data_directory != NULL &&
         ph_segment_list(store->db, &arena, &list, &ignored) == PH_OK) {
         struct mark newest = {0};
@@ -87,48 +105,37 @@ void ph_segment_rollback_note(struct ph_segment_store *store)
                 newest = (struct mark){row->number, row->verified, row->size};
             }
         }
-        struct mark noted = read_witness(store);
+        struct mark noted = read_witness(store->options.data_directory);
         if (noted.number != newest.number || noted.verified != newest.verified || noted.size != newest.size) {
             write_witness(store, newest);
         }
     }
+    close_witness(store);
 }
 
 /* ---- The evidence ---- */
 
 struct inquiry {
     struct ph_segment_store *store;
-    const struct ph_segment_list *list;
     const struct ph_segment_end *ends;
     size_t end_count;
     const uint32_t *unknown; /* segment files newer than every row */
     size_t unknown_count;
 };
 
-static const struct ph_segment_row *row_of(const struct inquiry *q, uint64_t number)
+bool ph_segment_rollback_is_witnessed(const char *data_directory, const struct ph_segment_list *list)
 {
-    for (size_t i = 0; i < q->list->count; i++) {
-        if (q->list->rows[i].number == number) {
-            return &q->list->rows[i];
+    const struct mark witness = read_witness(data_directory);
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->rows[i].number == witness.number) {
+            return list->rows[i].verified < witness.verified || list->rows[i].size < witness.size;
         }
-    }
-    return NULL;
-}
-
-static bool is_behind_witness(const struct inquiry *q)
-{
-    struct mark witness = read_witness(q->store);
-    const struct ph_segment_row *row = row_of(q, witness.number);
-    if (row != NULL) {
-        return row->verified < witness.verified || row->size < witness.size;
     }
     /* Compaction removes the file before the row. */
-    for (size_t i = 0; i < q->unknown_count; i++) {
-        if (q->unknown[i] == witness.number) {
-            return true;
-        }
-    }
-    return false;
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/segments/%08u.seg", data_directory, (unsigned)witness.number);
+    return witness.number > (list->count == 0 ? 0 : list->rows[list->count - 1].number) &&
+           access(path, F_OK) == 0;
 }
 
 /* Finds when the records that no commit has covered were written. Both times stay 0 if there are none. */
@@ -225,13 +232,15 @@ int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_
     PH_LOCAL_HEAP uint32_t *numbers = NULL;
     size_t file_count = 0;
     int result = ph_segment_files_list(store->files, &numbers, &file_count, err);
-    struct inquiry q = {.store = store, .list = list, .ends = ends, .end_count = count};
+    struct inquiry q = {.store = store, .ends = ends, .end_count = count};
     uint32_t newest_row = list->count == 0 ? 0 : list->rows[list->count - 1].number;
     for (size_t i = file_count; i > 0 && numbers[i - 1] > newest_row; i--) {
         q.unknown = &numbers[i - 1];
         q.unknown_count++;
     }
-    bool is_rolled_back = result == PH_OK && (store->options.is_older || is_behind_witness(&q));
+    bool is_rolled_back =
+        result == PH_OK &&
+        (store->options.is_older || ph_segment_rollback_is_witnessed(store->options.data_directory, list));
     if (result == PH_OK && !is_rolled_back) {
         result = is_behind_history(&q, &is_rolled_back, err);
     }

@@ -5,15 +5,13 @@
  *
  * A crash, a refused delivery and a restored backup also leave such records, so the records alone prove nothing. A rollback is
  * assumed only on one of three kinds of evidence:
- *  - The witness. DATA_DIRECTORY/segment-mark holds the newest segment's verified mark and size, as read back from the database. Only an
+ *  - The witness. DATA_DIRECTORY/segment-mark holds the newest segment's verified mark and size, as they were committed. Only an
  *    open lowers the size, and it then rewrites the witness. A database with lower values has therefore gone back in time. The witness may
- *    lag or be missing, and backups do not contain it.
+ *    lag after a power failure, or be missing, and backups do not contain it.
  *  - The history. It names a message as stored that has no row and is newer than a record beyond the segment's recorded size. The
  *    commit of that message would have recorded a size that covers the record. This needs no witness, so it also covers stores of earlier
  *    versions. The history is written only after a commit, and a backup copies it before the database.
- *  - The option is_older. The witness lags by a minute and the history by a second, so both can miss a loss that the caller knows of.
- *
- * For the segment store's own files.
+ *  - The option is_older. The witness and the history cover only mail and can lag, so both can miss a loss that the caller knows of.
  */
 #ifndef PH_BLOB_SEGMENT_ROLLBACK_H
 #define PH_BLOB_SEGMENT_ROLLBACK_H
@@ -35,7 +33,12 @@ int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_
                                 const struct ph_segment_end *ends, size_t count,
                                 struct ph_error *err) PH_MUST_USE;
 
-/* Updates the witness. A failure only weakens detection, and is ignored. One thread at a time. */
+/* Reports whether the witness in DATA_DIRECTORY is newer than the database that has the segments LIST. */
+bool ph_segment_rollback_is_witnessed(const char *data_directory, const struct ph_segment_list *list);
+
+/* Updates the witness from the database, while the appender commits nothing. A failure only weakens detection, and is ignored. */
 void ph_segment_rollback_note(struct ph_segment_store *store);
+/* Updates it for the appender's option `committed`. CTX is the store. */
+void ph_segment_rollback_committed(void *ctx, const struct ph_segment_row *row);
 
 #endif

@@ -44,6 +44,7 @@ struct ph_segment_store {
     struct ph_appender *appender;
     uint32_t newest_at_open; /* the highest number of a segment when the store was opened */
     uint64_t removed_lost;
+    int witness; /* see blob/segment/rollback.h; -1: not open */
     atomic_uint_fast64_t compacted;
 
     atomic_uint holds;          /* while there are any, nothing is compacted */

@@ -148,7 +148,6 @@ static void compact_settled(struct ph_segment_store *store)
         store->settled = store->settling - 1;
         store->settling = 0;
     }
-    ph_segment_rollback_note(store);
     struct ph_error err = {0};
     if (now_us - store->scanned_us >= interval_ms(store) * 1000) {
         store->scanned_us = now_us;
@@ -214,6 +213,7 @@ static struct ph_segment_store *new_store(const struct ph_segment_options *optio
         store->options.compact_bytes_per_second = default_compact_rate;
     }
     store->db = db;
+    store->witness = -1;
     store->reserve = ph_reserve_of(db);
     store->options.segment_bytes = ph_reserve_fit(store->reserve, store->options.segment_bytes);
     pthread_mutex_init(&store->compacting, NULL);

@@ -220,7 +220,7 @@ static int begin_companion(struct ph_sqlite_writer *writer, const struct ph_db_c
     result = run_entries(writer, &plan, &is_unmet);
     if (result != PH_OK) {
         *err = plan.error;
-        struct ph_error ignored;
+        struct ph_error ignored = {.code = result};
         (void)companion->finish(companion->ctx, &ignored);
     }
     return result;
@@ -296,7 +296,7 @@ static int run_transaction(struct ph_sqlite_writer *writer, unsigned from, unsig
         roll_back(writer);
     }
     if (companion.finish != NULL) {
-        struct ph_error finish_error = {0};
+        struct ph_error finish_error = {.code = result}; /* passes the result of the commit */
         int finished = companion.finish(companion.ctx, &finish_error);
         if (finished != PH_OK && result == PH_OK) {
             result =
