@@ -3,6 +3,7 @@
 
 import hashlib
 import json
+import pathlib
 import shutil
 import smtplib
 import time
@@ -10,7 +11,6 @@ import time
 import pytest
 
 from support.damage import change, rows
-from support.lifecycle import wait_until
 from support.posthouse import IS_ENCRYPTED
 from support.problems import assert_cleared, assert_reported
 
@@ -77,17 +77,32 @@ def filled():
 
 
 def test_the_loss_of_only_the_last_commit_before_a_crash_is_reported(filled):
-    mark = filled.data_dir / "segment-mark"
     filled.start()
-    before = mark.read_bytes()
     filled.deliver(message(3), USER)
-    wait_until(lambda: mark.read_bytes() != before)
     filled.kill9()
     (filled.data_dir / "posthouse.db-wal").write_bytes(b"")
     shutil.rmtree(filled.data_dir / "history")  # over SMTP, one message is no evidence there
     filled.start()
     assert_reported(filled, "commits-lost")
     assert subjects(saved(filled)) == [3]
+
+
+@pytest.mark.parametrize("is_saved", [False, True])
+def test_a_recovery_names_a_store_that_has_lost_commits(filled, tmp_path, is_saved):
+    filled.cli("backup", tmp_path / "backups")
+    kept = keep_database(filled)
+    filled.deliver(message(3), USER)
+    shutil.copy(kept, filled.data_dir / "posthouse.db")
+    if is_saved:
+        filled.cli("user", "list")
+    result = filled.cli("--json", "restore", tmp_path / "backups", "--force", "--keep-newer-mail", check=False)
+    report = json.loads(result.stdout)
+    replaced = report["previous_store"]
+    assert (result.returncode, report["access_is_complete"]) == (65, False)
+    assert f"check --repair --set data_dir={replaced}" in report["newer_mail"]["problems"][0]["text"]
+    assert filled.code("mirror", "recover", replaced) == 65
+    filled.cli("check", "--repair", "--set", f"data_dir={replaced}", check=False)
+    assert len(list(pathlib.Path(replaced).glob("lost/*/*.eml*"))) == 1
 
 
 @pytest.mark.parametrize("evidence", ["witness", "history"])

@@ -343,6 +343,16 @@ class Run(Observer):
             self.check_remedy()
         if (seed.moment, seed.fault, seed.target) == ("start", "older", "data_dir") and not self.violations:
             self.check_diverged_backups()
+            self.check_recovery_after_lost_commits()
+
+    def check_recovery_after_lost_commits(self):
+        """Loses the last commit in a crash. A restore that keeps the newer mail must not report a success."""
+        site = self.site
+        assert self.start() and self.send(BOB), site.log[-1]
+        self.kill()
+        site.make_empty(f"{DATA}/posthouse.db-wal")
+        code = site.command("restore", site.backups, *RESTORE_OPTIONS).code
+        self.require(code == 65, "false-success", f"`restore` exits with {code} although the replaced store has lost commits")
 
     def check_diverged_backups(self):
         """Fills the same open segment before and after a return to a snapshot. Both backups must stay whole."""

@@ -210,6 +210,7 @@ static int add_source(struct ending *e, struct source *source, enum ph_kinship *
                        restored_us <= backup_time_us(e) && has_gone_back(e, admin->db);
     PH_TRY(ph_revocations_add(e->revocations, admin, written_us(e, source->directory),
                               !lacks_settings && !source->is_older, out_kinship, err));
+    e->has_unreadable |= *out_kinship >= PH_KIN_RESTORED && source->store.has_lost_commits;
     struct ph_error damage = {0};
     if (*out_kinship >= PH_KIN_RESTORED &&
         ph_evidence_check_kind(ph_db_evidence(admin->db), PH_PROBLEM_DAMAGE, &damage) != PH_OK) {

@@ -11,6 +11,7 @@
 #include "app/cli/transfer/remote.h"
 #include "app/command/check_config.h"
 #include "app/command/terminal.h"
+#include "base/local.h"
 #include "base/plural.h"
 
 /* ---- Output ---- */
@@ -149,7 +150,17 @@ int ph_cli_recovery_run(struct ph_cli_recovery *run, const struct ph_old_store *
         .change = on_change,
         .problem = ph_cli_recovery_problem,
     };
-    return ph_recovery_run(&recovery, err);
+    PH_TRY(ph_recovery_run(&recovery, err));
+    if (old->has_lost_commits) {
+        PH_LOCAL_ARENA(arena);
+        ph_cli_recovery_problem(
+            run, "old store",
+            ph_arena_printf(&arena,
+                            "it has lost commits, whose mail is not recovered: run `posthouse check --repair "
+                            "--set data_dir=%s`, and deliver what is then in its directory lost/",
+                            old->directory));
+    }
+    return PH_OK;
 }
 
 static int recover(struct ph_cli_recovery *run, const struct ph_config *config, const char *directory,

@@ -6,6 +6,7 @@
  */
 #include "app/cli/transfer/old_store.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@
 #include "blob/segment/bad_blocks.h"
 #include "blob/segment/borrowed.h"
 #include "blob/segment/reindex.h"
-#include "blob/segment/rows.h"
+#include "blob/segment/rollback.h"
 #include "db/sqlite/damage.h"
 #include "db/sqlite/salvage.h"
 #include "db/sqlite/sqlite.h"
@@ -33,6 +34,7 @@ struct opening {
     const char *unreadable; /* describes the last block that could not be read; NULL: none */
     const char *reference;  /* NULL: a damaged database is not salvaged */
     struct ph_sqlite_salvage salvage;
+    bool has_lost_commits;
     struct ph_arena arena;
     struct ph_error *err;
 };
@@ -116,12 +118,30 @@ static void note_damage(struct opening *o, struct ph_db *db)
     }
 }
 
+/* Reports whether the store has saved mail after lost commits (blob/segment/unnamed.h). */
+static bool has_saved_mail(struct opening *o)
+{
+    DIR *directory = opendir(path_in(o, o->from, "lost"));
+    const struct dirent *entry = NULL;
+    bool has_any = false;
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): the stream is this function's own */
+    while (directory != NULL && !has_any && (entry = readdir(directory)) != NULL) {
+        has_any = strspn(entry->d_name, "0123456789") == strlen(entry->d_name);
+    }
+    if (directory != NULL) {
+        (void)closedir(directory);
+    }
+    return has_any;
+}
+
 static int add_segments(struct opening *o, struct ph_db *db)
 {
     const bool lacks_rows = o->salvage.lacks_places;
     struct ph_segment_list list = {0};
     PH_TRY(lacks_rows ? ph_segment_reindex_files(db, path_in(o, o->from, "segments"), o->err) : PH_OK);
     PH_TRY(ph_segment_list(db, &o->arena, &list, o->err));
+    o->has_lost_commits =
+        has_saved_mail(o) || (!lacks_rows && ph_segment_rollback_is_witnessed(o->from, &list));
     for (size_t i = 0; i < list.count; i++) {
         PH_TRY(add_segment(o, &list.rows[i]));
     }
@@ -180,8 +200,9 @@ int ph_old_store_open(struct ph_old_store *store, const struct ph_config *config
     result = result == PH_OK ? ph_side_store_open(&store->side, config, o.to, '\0', err) : result;
     store->has_bad_blocks = o.unreadable != NULL;
     store->lacks_settings = o.salvage.lacks_settings;
+    store->has_lost_commits = o.has_lost_commits;
+    store->directory = absolute;
     ph_arena_fini(&o.arena);
-    free(absolute);
     return result;
 }
 
@@ -193,6 +214,7 @@ int ph_old_store_close(struct ph_old_store *store, struct ph_error *err)
         close(store->lock);
     }
     free(store->temporary);
+    free(store->directory);
     *store = (struct ph_old_store){.lock = -1};
     return result;
 }

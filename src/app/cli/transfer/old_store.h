@@ -11,10 +11,12 @@
 /* Must not move while it is open. */
 struct ph_old_store {
     struct ph_side_store side;
+    char *directory;
     char *temporary;
     int lock;
-    bool has_bad_blocks; /* some could not be read, and are zeros in the copy */
-    bool lacks_settings; /* as in db/sqlite/salvage.h */
+    bool has_bad_blocks;   /* some could not be read, and are zeros in the copy */
+    bool has_lost_commits; /* its segments or lost/ may have mail that its database lacks */
+    bool lacks_settings;   /* as in db/sqlite/salvage.h */
 };
 
 /* Opens the store to recover its mail. A damaged database is salvaged with the help of the store in the directory REFERENCE
