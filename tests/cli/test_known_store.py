@@ -4,6 +4,7 @@
 import contextlib
 import json
 import os
+import pathlib
 import poplib
 import shutil
 import smtplib
@@ -144,6 +145,18 @@ def test_an_older_copy_is_opened_only_after_schema_restored(site):
     assert not (site.data_dir / "lost").exists()
     assert messages(site.start()) == 1
     assert messages(site.restart()) == 1
+
+
+def test_a_copy_from_before_a_command_without_a_server_is_older(site):
+    record = pathlib.Path(f"{site.config_path}.store-id")
+    recorded = record.read_bytes()
+    older = copy_store(site, "older")
+    site.cli("user", "list")
+    assert record.read_bytes() == recorded
+    site.cli("alias", "add", "sales@example.org", USER)
+    shutil.rmtree(site.data_dir)
+    older.rename(site.data_dir)
+    assert "has an older state" in refusal(site, "serve")
 
 
 def test_schema_restored_saves_mail_that_only_the_record_shows_as_lost(site):

@@ -38,6 +38,7 @@
 #include "db/optional.h"
 #include "db/separator.h"
 #include "db/sqlite/sqlite.h"
+#include "db/statement_ids.h"
 #include "db/trusted_date.h"
 #include "delivery/notice/quota_warning.h"
 #include "mailauth/signer.h"
@@ -619,11 +620,39 @@ int ph_layers_open_recorded(struct ph_layers *layers, const struct ph_config *co
     return result;
 }
 
+static uint64_t count_writes(struct ph_db *db)
+{
+    uint64_t count = 0;
+    for (unsigned i = 0; i < PH_STMT_COUNT; i++) {
+        struct ph_stmt_stats stats;
+        ph_db_stats(db, (ph_stmt_id)i, &stats);
+        count += ph_stmt_info((ph_stmt_id)i)->kind == PH_STMT_READ ? 0 : stats.count;
+    }
+    return count;
+}
+
+/* Without this, a volume that goes back over only the changes of commands would be accepted. */
+static void update_record(struct ph_layers *layers)
+{
+    struct ph_error err = {0};
+    if (layers->to_update != NULL && count_writes(layers->db) != layers->writes_at_open &&
+        ph_store_record_write(layers->to_update, layers->db, layers->config->root->data_dir, &err) != PH_OK) {
+        ph_log_event(layers->log, PH_LOG_WARNING, "store-not-recorded", "%s", err.text);
+    }
+    ph_store_record_close(&layers->to_update);
+}
+
 int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,
                    bool is_brief, struct ph_error *err)
 {
     PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
-    return ph_layers_open_recorded(layers, config, log, is_brief, record, err);
+    PH_TRY(ph_layers_open_recorded(layers, config, log, is_brief, record, err));
+    if (record != NULL) {
+        layers->to_update = record;
+        layers->writes_at_open = count_writes(layers->db);
+        record = NULL;
+    }
+    return PH_OK;
 }
 
 int ph_layers_open_restored(struct ph_layers *layers, const struct ph_config *config,
@@ -645,6 +674,7 @@ int ph_layers_open_mirror(struct ph_layers *layers, const struct ph_config *conf
 
 void ph_layers_close(struct ph_layers *layers)
 {
+    update_record(layers);
     if (layers->deliveries != NULL) {
         ph_deliveries_free(&layers->deliveries);
     }

@@ -24,6 +24,9 @@ struct ph_layers {
     bool is_mirror;                          /* the store is a mirror's copy */
     const struct ph_store_record *record;    /* used while opening; NULL: any store is accepted */
     const struct ph_store_record *overruled; /* used while opening, only to find lost commits; may be NULL */
+    struct ph_store_record
+        *to_update; /* when the layers of a command are closed, if it has written; may be NULL */
+    uint64_t writes_at_open;
     struct ph_db *db;
     struct ph_cipher *cipher; /* NULL: the store is not encrypted */
     struct ph_blob_store *blobs;

@@ -35,6 +35,7 @@ struct content {
 struct ph_store_record {
     char *path;
     int fd;
+    bool is_of_server;
 };
 
 /* Under systemd, /etc is read-only. A container has no SYSTEM_DIRECTORY, and its configuration is on the volume. */
@@ -79,7 +80,7 @@ int ph_store_record_open(const char *config_path, uid_t owner, struct ph_store_r
         (void)!fchown(fd, owner, (gid_t)-1);
     }
     *out_record = ph_alloc(sizeof **out_record);
-    **out_record = (struct ph_store_record){ph_strdup(path), fd};
+    **out_record = (struct ph_store_record){ph_strdup(path), fd, true};
     return PH_OK;
 }
 
@@ -120,7 +121,8 @@ struct ph_store_record *ph_store_record_find(const struct ph_config *config)
         return NULL;
     }
     PH_LOCAL_HEAP char *path = choose_path(config->file);
-    const int fd = open_file(path, O_RDONLY);
+    int fd = open_file(path, O_RDWR);
+    fd = fd >= 0 ? fd : open_file(path, O_RDONLY);
     if (fd < 0) {
         return NULL;
     }
@@ -223,9 +225,14 @@ int ph_store_record_write(struct ph_store_record *record, struct ph_db *db, cons
 {
     struct content content;
     char identity[IDENTITY_BYTES];
-    (void)fcntl(record->fd, F_SETLK, &(struct flock){.l_type = F_RDLCK});
+    if (record->is_of_server) {
+        (void)fcntl(record->fd, F_SETLK, &(struct flock){.l_type = F_RDLCK});
+    }
     PH_TRY(read_content(record, &content, err));
     PH_TRY(format_identity(db, identity, err));
+    if (!record->is_of_server && !ph_bytes_eq(content.identity, ph_bytes_str(identity))) {
+        return PH_OK; /* the command has emptied the record, or given the store another identity */
+    }
     PH_LOCAL_BUF(text, SIZE_MAX);
     ph_buf_printf(&text, "%s\n%llu\n%s\n", identity, (unsigned long long)raise_mark(db, content.mark),
                   data_dir);

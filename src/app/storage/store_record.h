@@ -30,7 +30,8 @@ int ph_store_record_check_unused(const struct ph_store_record *record, const cha
 /* The same, and also if DB is not RECORD's store, or an older copy. A NULL DB is a missing store. */
 int ph_store_record_check(const struct ph_store_record *record, struct ph_db *db, const char *data_dir,
                           struct ph_error *err) PH_MUST_USE;
-/* Records the present state of DB durably, with one commit. It also shows that a server is running, until RECORD is closed. */
+/* Records the present state of DB durably, with one commit. A server's RECORD then shows that it is running, until it is closed.
+ * That of a command is updated only if it names DB's identity. */
 int ph_store_record_write(struct ph_store_record *record, struct ph_db *db, const char *data_dir,
                           struct ph_error *err) PH_MUST_USE;
 
