@@ -109,3 +109,22 @@ def test_a_doubt_about_the_store_prevents_pruning(offline: Store, tmp_path: path
     assert made[1]["removed"] == 0 and "domain" in made[1]["not_pruned"]
     offline.add_alice()
     assert offline.json("backup", tmp_path, "--keep", 1)["removed"] == 2
+
+
+@pytest.mark.problem("BACKUP")
+def test_damage_that_verify_finds_is_a_problem_until_it_passes(offline: Store, tmp_path: pathlib.Path) -> None:
+    backups = tmp_path / "backups"
+    offline.add_alice().start()
+    offline.cli("backup", backups, "--keep", 2)
+    [damaged] = generations(backups)
+    (damaged / "site.json").write_text("{}")
+    assert offline.code("backup", shutil.copytree(backups, tmp_path / "copy"), "--verify") == 65
+    assert not problems(offline, "backup")
+    assert offline.code("backup", backups, "--verify") == 65
+    newest = offline.json("backup", backups, "--keep", 2)["generation"]
+    offline.cli("backup", backups, "--verify", "--generation", newest)
+    [problem] = problems(offline.restart(), "backup")
+    assert f"{damaged.name}/site.json" in problem["text"]
+    shutil.rmtree(damaged)
+    offline.cli("backup", backups, "--verify")
+    assert not problems(offline, "backup")

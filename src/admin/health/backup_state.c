@@ -18,6 +18,7 @@
 static const char SUCCESS_ROW[] = "backup succeeded";
 static const char FAILURE_ROW[] = PH_RESTORED_BACKUP_FAILURE;
 static const char BEGUN_ROW[] = "backup begun";
+static const char DAMAGED_ROW[] = "backup damaged";
 static const char WENT_BACK_ROW[] = "backup went back";
 
 /* Sets the member KEY of STATE to the outcome in the row NAME, if that row exists. */
@@ -178,6 +179,39 @@ int ph_backup_state_record(const struct ph_admin *admin, const char *directory,
         ph_problem_clear(admin->log, PH_PROBLEM_BACKUP_UNRECORDED, NULL);
     }
     return result;
+}
+
+int ph_backup_state_record_verification(const struct ph_admin *admin, const char *directory,
+                                        const char *damage, struct ph_error *err)
+{
+    json_auto_t *rows = json_object();
+    PH_TRY(read_outcome(admin->db, SUCCESS_ROW, rows, "last", err));
+    if (strcmp(ph_json_text_or_empty(json_object_get(rows, "last"), "directory"), directory) != 0) {
+        return PH_OK;
+    }
+    PH_LOCAL_ARENA(arena);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &arena);
+    if (damage == NULL) {
+        ph_store_task_progress_remove(&plan, ph_bytes_str(DAMAGED_ROW));
+    } else {
+        json_auto_t *finding = describe(directory, NULL, damage);
+        put_row(&plan, &arena, DAMAGED_ROW, finding, ph_real_ms(admin->clock));
+    }
+    return ph_db_apply(admin->db, &plan, err);
+}
+
+int ph_backup_state_check_verification(struct ph_db *db, const json_t *state, struct ph_error *err)
+{
+    json_auto_t *rows = json_object();
+    PH_TRY(read_outcome(db, DAMAGED_ROW, rows, "finding", err));
+    const json_t *finding = json_object_get(rows, "finding");
+    return json_equal(json_object_get(finding, "directory"),
+                      json_object_get(json_object_get(state, "lastSuccess"), "directory"))
+               ? ph_fail(err, PH_ECORRUPT,
+                         "the backup is damaged until `posthouse backup %.90s --verify` passes: %.110s",
+                         ph_json_text_or_empty(finding, "directory"), ph_json_text_or_empty(finding, "error"))
+               : PH_OK;
 }
 
 static int read_went_back(struct ph_db *db, json_t *state, struct ph_error *err)

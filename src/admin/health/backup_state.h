@@ -27,6 +27,13 @@ json_t *ph_backup_state_result(const struct ph_backup_counts *counts, const json
  * that is newer than the store until the store skips its numbers, and doubt while the store may be incomplete. */
 int ph_backup_state_read(const struct ph_admin *admin, json_t **out_state, struct ph_error *err) PH_MUST_USE;
 
+/* Records the result of `backup --verify`, if the last successful backup went to DIRECTORY. DAMAGE is NULL if it has passed. */
+int ph_backup_state_record_verification(const struct ph_admin *admin, const char *directory,
+                                        const char *damage, struct ph_error *err) PH_MUST_USE;
+/* Returns PH_ECORRUPT if the last verification of the directory in such a STATE has found damage. */
+int ph_backup_state_check_verification(struct ph_db *db, const json_t *state,
+                                       struct ph_error *err) PH_MUST_USE;
+
 /* Records a doubt about DB (base/evidence.h) if that state has wentBack. */
 void ph_backup_state_doubt(struct ph_db *db);
 

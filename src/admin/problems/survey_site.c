@@ -31,6 +31,12 @@ static void add_backup(struct ph_survey *survey)
             (struct ph_problem){PH_PROBLEM_BACKUP, problem.text, result == PH_ENOTFOUND ? "none" : "",
                                 .severity = result == PH_ENOTFOUND ? PH_SEVERITY_NOTICE : PH_SEVERITY_USUAL});
     }
+    if (ph_backup_state_check_verification(admin->db, state, &problem) != PH_OK) {
+        ph_survey_add(survey,
+                      (struct ph_problem){PH_PROBLEM_BACKUP,
+                                          ph_arena_strdup(&survey->op->arena, ph_bytes_str(problem.text)),
+                                          "damaged", .command = "posthouse backup DIRECTORY --verify"});
+    }
     const json_t *success = json_object_get(state, "lastSuccess");
     const char *went_back = ph_json_text(state, "wentBack");
     if (went_back != NULL) {

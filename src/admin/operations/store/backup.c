@@ -220,6 +220,11 @@ int ph_op_backup_record(struct ph_operation *op)
     const char *generation = NULL;
     json_int_t files = 0;
     json_int_t size = 0;
+    if (ph_op_flag(op, "verified")) {
+        return ph_backup_state_record_verification(op->admin,
+                                                   ph_json_text_or_empty(op->request->arguments, "directory"),
+                                                   ph_json_text(op->request->arguments, "damage"), op->err);
+    }
     json_t *arguments = json_deep_copy(op->request->arguments);
     int result = PH_OK;
     if (json_unpack(arguments, "{s:s, s?s, s?s, s?I, s?I}", "directory", &directory, "error", &failure,

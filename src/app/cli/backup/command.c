@@ -6,10 +6,14 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "admin/client.h"
 #include "admin/core/time_range.h"
 #include "app/cli/backup/copy.h"
 #include "app/command/check_config.h"
 #include "app/command/terminal.h"
+#include "app/storage/layers.h"
+#include "base/json.h"
+#include "base/local.h"
 #include "base/plural.h"
 
 static int refuse(const struct ph_cli_call *call, const char *text)
@@ -65,6 +69,34 @@ static void wrong(const char *generation, const char *path, const char *text, vo
     }
 }
 
+/* Reports the result to the site's server, if one runs. It does not open the store, which may be damaged or lost. DAMAGE NULL: none. */
+static void report_to_server(const struct ph_cli_call *call, const char *damage)
+{
+    const struct ph_config_source source = {.path = ph_cli_config_path(call),
+                                            .overrides = call->overrides,
+                                            .override_count = call->override_count};
+    PH_LOCAL(ph_config_free) struct ph_config *config = NULL;
+    PH_LOCAL_BUF(problems, PH_CONFIG_PROBLEMS_MAX);
+    json_auto_t *given = json_object();
+    struct ph_error err = {0};
+    if (ph_config_load(&source, &config, &problems, &err) != PH_OK ||
+        ph_cli_put_arguments(call, config, given, &err) != PH_OK) {
+        return;
+    }
+    PH_LOCAL_HEAP char *socket_path = ph_layers_path(config, "admin.sock");
+    PH_LOCAL(ph_admin_disconnect) struct ph_admin_client *client = NULL;
+    json_auto_t *arguments = json_pack("{s:O, s:b, s:s*}", "directory", json_object_get(given, "directory"),
+                                       "verified", true, "damage", damage);
+    json_auto_t *answer = NULL;
+    const struct ph_admin_request request = {.operation = "backup record", .arguments = arguments};
+    if (ph_admin_connect(socket_path, &client, &err) == PH_OK &&
+        ph_admin_ask(client, &request, &(struct ph_admin_sink){0}, &answer, &err) != PH_OK &&
+        damage != NULL) {
+        ph_terminal_printf(stderr, "posthouse: warning: the damage was not recorded in the store: %s\n",
+                           err.text);
+    }
+}
+
 static int verify(const struct ph_cli_call *call)
 {
     struct report report = {.call = call, .wrong = json_array()};
@@ -84,6 +116,12 @@ static int verify(const struct ph_cli_call *call)
         }
         json_decref(more);
         code = json_array_size(report.wrong) > 0 || counts.missing > 0 ? EX_DATAERR : EX_OK;
+    }
+    if (code == EX_DATAERR && result == PH_OK) {
+        const char *path = ph_json_text(json_array_get(report.wrong, 0), "path");
+        report_to_server(call, path != NULL ? path : "a segment is missing");
+    } else if (code == EX_OK && !ph_cli_has(call, PH_CLI_GENERATION)) {
+        report_to_server(call, NULL);
     }
     json_decref(report.wrong);
     return code;
