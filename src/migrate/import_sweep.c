@@ -87,6 +87,7 @@ static int each(void *ctx, struct ph_bytes key, const struct ph_imported *import
 static const char FOLDER_NOTE[] = "folder note";
 static const char STAMP_NOTE[] = "stamp note";
 static const char SWITCH_NOTE[] = "switch note";
+static const char RESTORE_NOTE[] = "restore note";
 
 /* Returns a zeroed *OUT if there is no such note. */
 static int get_note(const struct ph_import_link *link, const char *kind, struct key *out_key,
@@ -161,6 +162,21 @@ int ph_import_has_switched(const struct ph_import_link *link, bool *out_has_swit
     struct ph_imported note;
     PH_TRY(get_note(link, SWITCH_NOTE, &key, &note, err));
     *out_has_switched = note.flags != 0;
+    return PH_OK;
+}
+
+int ph_import_note_restore(const struct ph_import_link *link, struct ph_error *err)
+{
+    return set_note(&(struct ph_import_link){link->mailboxes, link->mailbox}, RESTORE_NOTE, 1, err);
+}
+
+int ph_import_has_restore(const struct ph_import_link *link, bool *out_has_restore, struct ph_error *err)
+{
+    struct key key;
+    struct ph_imported note;
+    PH_TRY(
+        get_note(&(struct ph_import_link){link->mailboxes, link->mailbox}, RESTORE_NOTE, &key, &note, err));
+    *out_has_restore = note.flags != 0;
     return PH_OK;
 }
 

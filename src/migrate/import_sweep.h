@@ -43,6 +43,10 @@ int ph_import_was_named(const struct ph_import_link *link, struct ph_bytes name,
 int ph_import_note_switch(const struct ph_import_link *link, struct ph_error *err) PH_MUST_USE;
 int ph_import_has_switched(const struct ph_import_link *link, bool *out_has_switched,
                            struct ph_error *err) PH_MUST_USE;
+/* Notes for all sources that a restore adds mail to the mailbox, and tests for that note. Such mail has lost its import records. */
+int ph_import_note_restore(const struct ph_import_link *link, struct ph_error *err) PH_MUST_USE;
+int ph_import_has_restore(const struct ph_import_link *link, bool *out_has_restore,
+                          struct ph_error *err) PH_MUST_USE;
 /* Sets all notes of the source and its folder to 0. */
 int ph_import_clear_notes(const struct ph_import_link *link, struct ph_error *err) PH_MUST_USE;
 /* A missing note is 0. */

@@ -427,14 +427,65 @@ def test_mail_that_was_restored_for_its_user_is_not_recovered_too(site):
     assert (site.inbox(ANN), site.inbox(BOB)) == (["backed up", "newer", "only a copy"], ["only a copy"])
 
 
+def move_and_delete(site):
+    with Client(site.server.address("imap", "none"), ANN, PASSWORD) as client:
+        for command in b"CREATE Work", b"SELECT INBOX", b"MOVE 1 Work", b"STORE 1 +FLAGS (\\Deleted)", b"EXPUNGE":
+            client.command(command)
+
+
+@pytest.mark.parametrize("scope", [("--user", ANN), ("--domain", DOMAIN)], ids=["user", "domain"])
+def test_restored_mail_is_not_recovered_after_it_was_moved_or_deleted(site, scope):
+    site.add(ANN)
+    first = backup(site)
+    assert site.receive(ANN, "moved") == site.receive(ANN, "deleted") == 250
+    backup(site)
+    assert site.receive(ANN, "newer") == 250
+    replaced = restore(site, "--generation", first)["previous_store"]
+    site.run("restore", site.backups / "all", *scope)
+    move_and_delete(site)
+    site.run("mirror", "recover", replaced)
+    assert (site.inbox(ANN), site.inbox(ANN, "Work")) == (["newer"], ["moved"])
+
+
+@pytest.mark.parametrize("backup_has_it", [True, False])
+def test_a_message_that_was_deleted_and_restored_is_there_once(stack, backup_has_it):
+    site = Site(stack, {"vault": {"days": 30}})
+    site.add(ANN)
+    assert site.receive(ANN, "once") == 250
+    first = backup(site)
+    site.run("mailbox", "clear", ANN, "INBOX", "--yes")
+    assert len(site.json("deleted", "list", ANN)) == 1
+    if not backup_has_it:
+        backup(site)
+    site.run("restore", site.backups / "all", "--user", ANN, "--generation", first)
+    restore(site, MAIL)
+    assert site.inbox(ANN) == ["once"]
+
+
+@pytest.mark.parametrize("is_whole", [True, False])
+def test_a_repeated_import_recognizes_restored_mail(site, tmp_path, is_whole):
+    for name in "cur", "new", "tmp":
+        (tmp_path / name).mkdir()
+    (tmp_path / "cur" / "1700000000.a:2,S").write_bytes(b"Subject: imported\r\n\r\ntext\r\n")
+    site.add(ANN)
+    backup(site)
+    site.run("import", ANN, tmp_path)
+    if is_whole:
+        restore(site, MAIL)
+    else:
+        backup(site)
+        site.run("user", "remove", ANN, "--yes")
+        site.run("restore", site.backups / "all", "--user", ANN)
+    site.run("import", ANN, tmp_path)
+    assert site.inbox(ANN) == ["imported"]
+
+
 def test_a_store_of_a_recovered_series_adds_nothing_later(site):
     site.add(ANN)
     backup(site)
     assert site.receive(ANN, "moved") == site.receive(ANN, "deleted") == 250
     oldest = restore(site, MAIL)["previous_store"]
-    with Client(site.server.address("imap", "none"), ANN, PASSWORD) as client:
-        for command in b"CREATE Work", b"SELECT INBOX", b"MOVE 1 Work", b"STORE 1 +FLAGS (\\Deleted)", b"EXPUNGE":
-            client.command(command)
+    move_and_delete(site)
     restore(site, MAIL)
     assert site.json("mirror", "recover", oldest)["messages"] == 0
     assert (site.inbox(ANN), site.inbox(ANN, "Work")) == ([], ["moved"])

@@ -11,6 +11,7 @@
 #include "base/local.h"
 #include "base/text/spelling.h"
 #include "migrate/import_wire.h"
+#include "migrate/store/baseline.h"
 
 enum { BATCH_MESSAGES = 128, BATCH_MEMORY = 1 << 21 };
 
@@ -29,6 +30,8 @@ struct run {
     size_t next_missing;
     struct ph_spool batch;
     uint64_t batch_uids[BATCH_MESSAGES];
+    struct ph_uuid batch_ids[BATCH_MESSAGES]
+                            [2]; /* in the backup, and in the store that first had the message */
     bool batch_troubles[BATCH_MESSAGES];
     unsigned batch_count;
     const struct ph_account_restore_part *part; /* NULL: the whole account */
@@ -102,6 +105,11 @@ static int take_message(void *ctx, json_t *item, struct ph_error *err)
     int result = line.has_overflowed ? ph_fail(err, PH_ELIMIT, "message with UID %s: too many keywords", name)
                                      : ph_spool_write(&run->batch, ph_buf_view(&line), err);
     ph_buf_fini(&line);
+    struct ph_uuid *ids = run->batch_ids[run->batch_count];
+    ids[0] = exported.id;
+    if (ph_uuid_parse(exported.kept.uidl, &ids[1]) != PH_OK) {
+        ids[1] = exported.id;
+    }
     run->batch_troubles[run->batch_count] = false;
     run->batch_uids[run->batch_count++] = exported.uid;
     run->next_missing++;
@@ -148,6 +156,17 @@ static void report_trouble(void *ctx, unsigned index, const char *text)
     report(run, index < run->batch_count ? run->batch_uids[index] : 0, text);
 }
 
+static void note_stored(const struct run *run, unsigned index)
+{
+    const struct ph_uuid *ids = run->batch_ids[index];
+    if (run->part != NULL) {
+        run->part->stored(run->restore->ctx, run->batch_uids[index]);
+    }
+    for (unsigned i = 0; run->restore->keys != NULL && i < (ph_uuid_eq(&ids[0], &ids[1]) ? 1U : 2U); i++) {
+        ph_baseline_put(run->restore->keys, PH_BASELINE_MESSAGE, ph_baseline_name(&ids[i]));
+    }
+}
+
 static int copy_missing(struct run *run, struct ph_error *err)
 {
     int result = PH_OK;
@@ -158,9 +177,9 @@ static int copy_missing(struct run *run, struct ph_error *err)
             result = run->target.put(run->target.ctx, &run->folder, &run->batch, run->batch_count, &counts,
                                      report_trouble, run, err);
         }
-        for (unsigned i = 0; result == PH_OK && run->part != NULL && i < run->batch_count; i++) {
+        for (unsigned i = 0; result == PH_OK && i < run->batch_count; i++) {
             if (!run->batch_troubles[i]) {
-                run->part->stored(run->restore->ctx, run->batch_uids[i]);
+                note_stored(run, i);
             }
         }
         run->counts.restored += counts.imported;

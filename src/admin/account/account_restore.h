@@ -30,6 +30,7 @@ struct ph_account_restore {
     const char *spool_directory;
     struct ph_admin_peer backup;
     struct ph_admin_peer live;
+    struct ph_buf *keys; /* gets the keys of the restored messages (migrate/store/baseline.h); may be NULL */
     void *ctx;
     void (*mailbox_done)(void *ctx, const char *name, const struct ph_account_restore_counts *counts);
     void (*problem)(void *ctx, const char *where, const char *text);

@@ -14,11 +14,13 @@
 #include "base/json.h"
 #include "base/local.h"
 #include "mailbox/acl/acl.h"
+#include "mailbox/hidden.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/subscriptions.h"
 #include "store/account/user.h"
+#include "store/mailbox/path.h"
 #include "store/message/state.h"
 
 enum { PART_MESSAGES = 1024 };
@@ -28,7 +30,8 @@ static const struct ph_access administrator = {.is_administrator = true};
 struct missing {
     uint64_t uid; /* first, for compare_uids */
     struct ph_uuid id;
-    struct ph_uuid first_id; /* under which an earlier store had it; else the same */
+    struct ph_uuid first_id;   /* under which an earlier store had it; else the same */
+    struct ph_uuid stands_for; /* the same, or the message in the vault of which it is a restored copy */
     bool has_failed;
 };
 
@@ -47,7 +50,7 @@ struct account {
     uint64_t accounted;              /* of its missing messages: stored or reported */
     json_t *old_ids;                 /* the UIDVALIDITY of each of its mailboxes, by id */
     json_t *live_names;              /* by mailbox id */
-    struct ph_buf live_first_ids;    /* of the live account's messages that have one */
+    struct ph_buf live_first_ids;    /* of the live account's messages */
     struct ph_arena arena;
 };
 
@@ -60,21 +63,34 @@ static int compare_uids(const void *one, const void *other)
 
 /* ---- Finding missing messages ---- */
 
-static int note_row(size_t index, const struct ph_message_state *state, void *has_row)
+struct original {
+    struct account *a;
+    bool has_row;
+    bool is_visible; /* one of its rows is outside the vault */
+};
+
+static int note_row(size_t index, const struct ph_message_state *state, void *ctx)
 {
     (void)index;
-    (void)state;
-    *(bool *)has_row = true;
+    struct original *original = ctx;
+    struct ph_mailbox_row mailbox = {.id = state->row.mailbox_id};
+    PH_LOCAL_ARENA(arena);
+    original->has_row = true;
+    original->is_visible |= ph_store_mailbox_get_by_id(original->a->run->old.db, &arena, &mailbox,
+                                                       &(struct ph_error){0}) != PH_OK ||
+                            !ph_hidden_is(mailbox.user);
     return PH_OK;
 }
 
-/* If the old store also has a message with FIRST_ID, the one with that UIDL is a copy that an import made, and no recovered one. */
+/* If the old store also has a message with FIRST_ID, the one with that UIDL is a copy that an import or `restore --user` made, and no
+ * recovered one. */
 static int check_first_id(struct account *a, const struct ph_uuid *first_id, struct missing *message)
 {
-    bool has_row = false;
+    struct original original = {a};
     const int result =
-        ph_store_message_state_view(a->run->old.db, first_id, 1, &a->arena, note_row, &has_row, a->run->err);
-    message->first_id = has_row ? message->id : *first_id;
+        ph_store_message_state_view(a->run->old.db, first_id, 1, &a->arena, note_row, &original, a->run->err);
+    message->first_id = original.has_row ? message->id : *first_id;
+    message->stands_for = original.is_visible ? message->id : *first_id;
     return result;
 }
 
@@ -120,8 +136,10 @@ static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
     json_object_set_new(a->old_ids, id, json_integer(mailbox->uid_validity));
     int result = ph_salvage_listing(run->recovery->old, &mailbox->id, &entries, &count, &uidls, run->err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
-        struct missing one = {
-            .id = entries[i].message_id, .first_id = entries[i].message_id, .has_failed = true};
+        struct missing one = {.id = entries[i].message_id,
+                              .first_id = entries[i].message_id,
+                              .stands_for = entries[i].message_id,
+                              .has_failed = true};
         struct ph_message message = {0};
         struct ph_uuid first_id;
         if (!is_in_baseline(a, &one.id) && ph_baseline_first_id(&uidls, i, &first_id)) {
@@ -340,16 +358,22 @@ static void skip_present(struct account *a)
     const struct ph_uuid *ids = (const struct ph_uuid *)a->live_first_ids.ptr;
     json_auto_t *copies = json_object();
     char id[PH_UUID_TEXT_LEN + 1];
+    for (size_t i = 0; i < a->folders.count; i++) {
+        for (size_t k = 0; k < a->folders.items[i].missing.count; k++) {
+            ph_uuid_format(&a->folders.items[i].missing.items[k].stands_for, id);
+            json_object_set_new(copies, id, json_integer(0));
+        }
+    }
     for (size_t i = 0; i < a->live_first_ids.len / sizeof *ids; i++) {
         ph_uuid_format(&ids[i], id);
-        json_object_set_new(copies, id, json_integer(ph_json_number(copies, id) + 1));
+        (void)json_integer_set(json_object_get(copies, id), ph_json_number(copies, id) + 1);
     }
     for (size_t i = 0; i < a->folders.count; i++) {
         struct folder *folder = &a->folders.items[i];
         size_t kept = 0;
         for (size_t k = 0; k < folder->missing.count; k++) {
             const struct missing one = folder->missing.items[k];
-            ph_uuid_format(&one.first_id, id);
+            ph_uuid_format(&one.stands_for, id);
             if (ph_json_number(copies, id) > 0) {
                 json_object_set_new(copies, id, json_integer(ph_json_number(copies, id) - 1));
                 record_message(a->run, &one);

@@ -353,9 +353,29 @@ static int restore_scripts(struct account *a)
 
 /* ---- The account ---- */
 
+/* Adds KEYS to the baseline of the live store, so that `mirror recover` skips those messages wherever they are by then. */
+static int extend_baseline(const struct ph_restore *r, struct ph_bytes keys, struct ph_error *err)
+{
+    struct ph_spool content;
+    struct ph_error cause = {0};
+    json_auto_t *answer = NULL;
+    ph_spool_init(&content, "", keys.len + 1, keys.len + 1);
+    int result = ph_spool_write(&content, keys, &cause);
+    result = result == PH_OK
+                 ? r->live->ask(r->live->ctx, "mirror recover", json_pack("{s:s}", "step", "note"), &content,
+                                NULL, &answer, &cause)
+                 : result;
+    ph_spool_fini(&content);
+    /* PH_EINVALID: the store has no baseline, and so nothing to recover. */
+    return result == PH_OK || result == PH_EINVALID
+               ? PH_OK
+               : ph_fail(err, result, "cannot record the restored messages: %.200s", cause.text);
+}
+
 static int restore_mail(struct account *a)
 {
     struct ph_restore *r = a->r;
+    PH_LOCAL_BUF(keys, SIZE_MAX);
     const struct ph_account_restore restore = {
         .user = a->user,
         .backup_user = a->backup_user,
@@ -365,11 +385,15 @@ static int restore_mail(struct account *a)
         .spool_directory = r->options->spool_directory,
         .backup = *r->backup_peer,
         .live = {ask_leased, a},
+        .keys = a->key[0] != '\0' ? &keys : NULL, /* a copy for another person does not replace the owner's */
         .ctx = a,
         .mailbox_done = on_mailbox,
         .problem = on_problem,
     };
-    return ph_account_restore(&restore, r->err);
+    const int result = ph_account_restore(&restore, r->err);
+    const int noted =
+        keys.len == 0 ? PH_OK : extend_baseline(r, ph_buf_view(&keys), result == PH_OK ? r->err : NULL);
+    return result == PH_OK ? noted : result;
 }
 
 static int restore_content(struct account *a)

@@ -106,6 +106,9 @@ static int check_names(struct ph_operation *op, const struct ph_import_into *int
     bool has_switched = false;
     PH_TRY(is_source && !*out_is_recreated ? ph_import_relink_switched(&link, how, &has_switched, op->err)
                                            : PH_OK);
+    /* A restore is another source too. */
+    PH_TRY(has_switched || into->may_be_export ? PH_OK
+                                               : ph_import_has_restore(&link, &has_switched, op->err));
     json_object_set_new(op->result, "has_switched", json_boolean(has_switched));
     return PH_OK;
 }
@@ -258,6 +261,9 @@ int ph_op_import_begin(struct ph_operation *op)
     if (result == PH_OK && link.source != 0 && !into.is_dry) {
         result = ph_import_note_folder(&link, into.uid_validity, op->err);
         result = result == PH_OK ? ph_import_note_counters(&link, read_counters(op), op->err) : result;
+    }
+    if (result == PH_OK && is_set(op, "restores") && !into.is_dry) {
+        result = ph_import_note_restore(&link, op->err);
     }
     const unsigned use =
         ph_use_find(ph_bytes_str(json_string_value(json_object_get(op->request->arguments, "use"))));

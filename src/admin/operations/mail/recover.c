@@ -176,7 +176,7 @@ static int find_holder(struct ph_operation *op, const struct ph_migration_store 
 
 /* ---- Mail ---- */
 
-/* Writes the first ids of the messages that were restored or recovered into MAILBOX. */
+/* Writes the ids of the messages in MAILBOX: the first id of one that was restored or recovered. */
 static int write_first_ids(struct ph_operation *op, const struct ph_mailbox *mailbox)
 {
     PH_LOCAL_HEAP struct ph_pop3_entry *entries = NULL;
@@ -187,9 +187,7 @@ static int write_first_ids(struct ph_operation *op, const struct ph_mailbox *mai
                            op->err));
     for (size_t i = 0; i < count; i++) {
         struct ph_uuid id;
-        if (ph_baseline_first_id(&uidls, i, &id)) {
-            ph_buf_append(&ids, &id, sizeof id);
-        }
+        ph_buf_append(&ids, ph_baseline_first_id(&uidls, i, &id) ? &id : &entries[i].message_id, sizeof id);
     }
     return write_content(op, ph_buf_view(&ids));
 }
