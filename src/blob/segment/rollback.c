@@ -58,34 +58,20 @@ static struct mark read_witness(const char *data_directory)
                     : (struct mark){0};
 }
 
-static void write_witness(struct ph_segment_store *store, struct mark mark)
+static void write_witness(const struct ph_segment_store *store, struct mark mark)
 {
     uint64_t words[WORDS] = {htole64(mark.number), htole64(mark.verified)};
     words[WORD_CHECK] = check_of(words, WORD_CHECK);
     words[WORD_SIZE] = htole64(mark.size);
     words[WORD_SIZE_CHECK] = check_of(words, WORD_SIZE_CHECK);
-    if (store->witness < 0) {
-        store->witness = open_witness(store->options.data_directory, O_WRONLY | O_CREAT);
-    }
     if (store->witness >= 0) {
         (void)!pwrite(store->witness, words, sizeof words, 0);
     }
 }
 
-static void close_witness(struct ph_segment_store *store)
-{
-    if (store->witness >= 0) {
-        close(store->witness);
-        store->witness = -1;
-    }
-}
-
 void ph_segment_rollback_committed(void *ctx, const struct ph_segment_row *row)
 {
-    struct ph_segment_store *store = ctx;
-    if (store->options.data_directory != NULL) {
-        write_witness(store, (struct mark){row->number, row->verified, row->size});
-    }
+    write_witness(ctx, (struct mark){row->number, row->verified, row->size});
 }
 
 void ph_segment_rollback_note(struct ph_segment_store *store)
@@ -93,9 +79,14 @@ void ph_segment_rollback_note(struct ph_segment_store *store)
     PH_LOCAL_ARENA(arena);
     struct ph_segment_list list;
     struct ph_error ignored = {0};
-    close_witness(store); /* the file may have been removed */
-    if (store->options.data_directory != NULL &&
-        ph_segment_list(store->db, &arena, &list, &ignored) == PH_OK) {
+    if (store->options.data_directory == NULL) {
+        return;
+    }
+    if (store->witness >= 0) {
+        close(store->witness); /* the file may have been removed */
+    }
+    store->witness = open_witness(store->options.data_directory, O_WRONLY | O_CREAT);
+    if (ph_segment_list(store->db, &arena, &list, &ignored) == PH_OK) {
         struct mark newest = {0};
         for (size_t i = 0; i < list.count; i++) {
             const struct ph_segment_row *row = &list.rows[i];
@@ -110,7 +101,6 @@ void ph_segment_rollback_note(struct ph_segment_store *store)
             write_witness(store, newest);
         }
     }
-    close_witness(store);
 }
 
 /* ---- The evidence ---- */

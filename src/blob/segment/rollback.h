@@ -36,7 +36,7 @@ int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_
 /* Reports whether the witness in DATA_DIRECTORY is newer than the database that has the segments LIST. */
 bool ph_segment_rollback_is_witnessed(const char *data_directory, const struct ph_segment_list *list);
 
-/* Updates the witness from the database, while the appender commits nothing. A failure only weakens detection, and is ignored. */
+/* Opens the witness, and updates it from the database, while the appender commits nothing. A failure only weakens detection, and is ignored. */
 void ph_segment_rollback_note(struct ph_segment_store *store);
 /* Updates it for the appender's option `committed`. CTX is the store. */
 void ph_segment_rollback_committed(void *ctx, const struct ph_segment_row *row);

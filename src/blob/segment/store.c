@@ -309,6 +309,9 @@ void ph_segment_store_close(struct ph_blob_store **base)
         ph_segment_rollback_note(store);
     }
     ph_appender_free(&store->appender);
+    if (store->witness >= 0) {
+        close(store->witness);
+    }
     if (store->files != NULL) {
         ph_segment_release(store->files, &store->output.file);
     }
