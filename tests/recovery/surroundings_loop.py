@@ -350,7 +350,7 @@ class Run(Observer):
         site = self.site
         assert self.start() and self.send(BOB), site.log[-1]
         self.kill()
-        site.make_empty(f"{DATA}/posthouse.db-wal")
+        (site.root / DATA / "posthouse.db-wal").write_bytes(b"")
         code = site.command("restore", site.backups, *RESTORE_OPTIONS).code
         self.require(code == 65, "false-success", f"`restore` exits with {code} although the replaced store has lost commits")
 
