@@ -104,3 +104,33 @@ def test_a_restored_folder_stays_hidden_from_a_deputy(make_server, tmp_path, sou
     server.cli("mailbox", "revoke", "--", owner, "Private", f"-{ann}")
     with Session(server, ann) as imap:
         assert "Private" in listed(imap, owner)
+
+
+@pytest.mark.parametrize("way", ["acl", "group", "deputy"])
+@pytest.mark.parametrize("change", ["remove", "rename"])
+def test_private_metadata_in_a_shared_mailbox_does_not_pass_to_the_next_holder(shared, way, change):
+    (owner, reader, other), (team, renamed) = users(shared, "owner", "reader", "other"), addresses("team", "renamed")
+    inbox = sharing.shown("/", owner, "INBOX")
+    assert lifecycle.deliver(shared, owner) == 250
+
+    def grant(user):
+        if way == "group":
+            shared.alias_add(team, user, "group")
+        if way == "deputy":
+            shared.cli("deputy", "add", owner, user)
+        else:
+            shared.cli("mailbox", "grant", owner, "INBOX", user if way == "acl" else f"group={team}", "lr")
+
+    def has_note(user):
+        with Session(shared, user) as imap:
+            return b"my note" in imap.command(f'GETMETADATA "{inbox}" /private/comment'.encode())
+
+    for user in reader, other:
+        grant(user)
+        with Session(shared, user) as imap:
+            imap.command(f'SETMETADATA "{inbox}" (/private/comment "my note")'.encode())
+    shared.cli("user", change, reader, *(["--yes"] if change == "remove" else [renamed, "--no-alias"]))
+    shared.user_add(reader, sharing.PASSWORD)
+    grant(reader)
+    assert not has_note(reader) and has_note(other)
+    assert change == "remove" or has_note(renamed)

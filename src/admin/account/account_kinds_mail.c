@@ -123,6 +123,9 @@ static int list_received(struct ph_kind_run *run)
 
 static int remove_received(struct ph_kind_run *run)
 {
+    if (run->event == PH_ACCOUNT_REMOVE) {
+        PH_TRY(ph_metadata_forget_reader(run->admin->mailboxes, run->user, run->err));
+    }
     return ph_acl_forget_user(run->admin->mailboxes, run->user, run->err);
 }
 

@@ -5,6 +5,7 @@
  */
 #include "mailbox/acl/shares.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "account/deputies.h"
@@ -12,7 +13,9 @@
 #include "account/mapping/groups.h"
 #include "base/array.h"
 #include "base/cache.h"
+#include "base/hash_index.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/mailbox-private.h"
 #include "store/mailbox/acl.h"
@@ -141,13 +144,20 @@ static void keep(struct ph_shares_cache *cache, struct ph_shares *shares)
 
 /* ---- Reading ---- */
 
+struct budget {
+    size_t max;
+    size_t used;
+    bool is_exceeded;
+};
+
 struct ph_shares_reading {
     struct ph_mailboxes *mailboxes;
     struct ph_shares *shares;
     struct ph_value params[PH_SHARES_READS][1];
     PH_ARRAY(struct ph_uuid) ids;
-    size_t id_max;
-    size_t anyone_count; /* of the ids */
+    struct ph_hash_index index; /* of the ids */
+    struct budget own, anyone;
+    struct budget *budget; /* the one that add_id uses */
     const struct ph_membership *groups;
     const struct ph_deputation *deputations;
     struct ph_arena groups_arena; /* of both */
@@ -159,26 +169,47 @@ struct ph_shares_reading {
     const struct ph_uuid *chunk;
 };
 
+/* Adds a mailbox once, however many entries name it. Only a reading for the cache has a limit. */
 static int add_id(const struct ph_uuid *mailbox, void *ctx)
 {
     struct ph_shares_reading *reading = ctx;
-    if (reading->ids.count == reading->id_max) {
+    struct ph_hash_probe probe = ph_hash_index_probe(&reading->index, ph_hash_uuid(mailbox));
+    for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        if (ph_compare_ids(&reading->ids.items[*at], mailbox) == 0) {
+            return 0;
+        }
+    }
+    struct budget *budget = reading->budget;
+    if (reading->is_for_cache && budget->used == budget->max) {
+        budget->is_exceeded = true;
         return ENOUGH;
     }
+    budget->used++;
+    ph_hash_index_add(&reading->index, ph_hash_uuid(mailbox), (uint32_t)reading->ids.count);
     ph_array_push(&reading->ids, *mailbox);
     return 0;
 }
 
-/* The user's own come first: nobody takes their room by sharing a great many with anyone. */
+/* What is shared with anyone has its own budget, so it cannot displace what is shared with the user. */
 int ph_shares_take(struct ph_shares_reading *reading, struct ph_rows *rows, size_t index,
                    struct ph_error *err)
 {
-    const bool is_anyone = index == 1;
-    const size_t before = reading->ids.count;
-    reading->id_max = is_anyone ? before + PH_SHARES_ANYONE_MAX : reading->anyone_count + PH_SHARES_MAX;
+    reading->budget = index == 1 ? &reading->anyone : &reading->own;
     int result = ph_store_acl_mailboxes_take(rows, add_id, reading, err);
-    reading->anyone_count += is_anyone ? reading->ids.count - before : 0;
     return result == ENOUGH ? PH_OK : result;
+}
+
+static void report_budget(const struct ph_log *log, const char *grantee, const struct budget *budget)
+{
+    char text[500];
+    if (!budget->is_exceeded) {
+        ph_problem_clear(log, PH_PROBLEM_SHARES_HIDDEN, grantee);
+        return;
+    }
+    (void)snprintf(text, sizeof text,
+                   "more than %zu mailboxes are shared with %s, so some of them are hidden", budget->max,
+                   grantee);
+    ph_problem_raise(log, &(struct ph_problem){PH_PROBLEM_SHARES_HIDDEN, text, grantee});
 }
 
 static int take_group_ids(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
@@ -221,7 +252,7 @@ static int read_deputation_ids(struct ph_shares_reading *reading, struct ph_erro
 {
     static const struct ph_access administrator = {.is_administrator = true};
     int result = PH_OK;
-    reading->id_max = reading->anyone_count + PH_SHARES_MAX;
+    reading->budget = &reading->own;
     for (const struct ph_deputation *item = reading->deputations; item != NULL && result == PH_OK;
          item = item->next) {
         result =
@@ -239,21 +270,6 @@ static void add_deputy_entry(struct ph_shares_reading *reading)
             PH_BYTES("anyone"), ph_rights_of_row(ph_bytes_str(item->access.may_write ? "lrswite" : "lr"))};
         ph_array_push(&reading->entries, entry);
     }
-}
-
-static void sort_ids(struct ph_shares_reading *reading)
-{
-    if (reading->ids.count == 0) {
-        return;
-    }
-    qsort(reading->ids.items, reading->ids.count, sizeof reading->ids.items[0], ph_compare_ids);
-    size_t count = 1;
-    for (size_t i = 1; i < reading->ids.count; i++) {
-        if (ph_compare_ids(&reading->ids.items[i], &reading->ids.items[count - 1]) != 0) {
-            reading->ids.items[count++] = reading->ids.items[i];
-        }
-    }
-    reading->ids.count = count;
 }
 
 /* Reports whether isolation keeps the user or group NAME from the mailbox that is being read. */
@@ -407,6 +423,8 @@ static struct ph_shares_reading *new_reading(struct ph_mailboxes *mailboxes, str
     ph_arena_init(&shares->arena, 1024);
     reading->mailboxes = mailboxes;
     reading->shares = shares;
+    reading->own.max = PH_SHARES_MAX;
+    reading->anyone.max = PH_SHARES_ANYONE_MAX;
     ph_arena_init(&reading->arena, 0);
     ph_arena_init(&reading->groups_arena, 0);
     out_reads[0] = ph_store_acl_mailboxes_read(ph_bytes_str(shares->user), reading->params[0]);
@@ -442,7 +460,6 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
     result = result == PH_OK ? read_group_ids(reading, err) : result;
     result = result == PH_OK ? read_deputation_ids(reading, err) : result;
     if (result == PH_OK && reading->ids.count > 0) {
-        sort_ids(reading);
         result = read_each(reading, err);
     }
     if (result != PH_OK) {
@@ -454,12 +471,17 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
         if (reading->is_for_cache) {
             keep(reading->mailboxes->shares, shares);
         }
+        if (reading->is_for_cache && shares->user[0] != '\0') {
+            report_budget(reading->mailboxes->log, shares->user, &reading->own);
+            report_budget(reading->mailboxes->log, "anyone", &reading->anyone);
+        }
     }
     *out_shares = shares;
     ph_arena_fini(&reading->arena);
     ph_arena_fini(&reading->groups_arena);
     ph_array_fini(&reading->entries);
     ph_array_fini(&reading->ids);
+    ph_hash_index_fini(&reading->index);
     free(reading);
     return result;
 }
@@ -532,6 +554,7 @@ int ph_mailbox_list_shared(struct ph_mailboxes *mailboxes, const struct ph_acces
 }
 
 int ph_mailbox_list_maybe_shared(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                                 struct ph_bytes new_name,
                                  int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
                                  struct ph_error *err)
 {
@@ -539,6 +562,12 @@ int ph_mailbox_list_maybe_shared(struct ph_mailboxes *mailboxes, struct ph_bytes
     struct ph_db_read reads[PH_SHARES_READS];
     struct ph_shares_reading *reading = new_reading(mailboxes, user, 0, reads);
     reading->groups = ph_granted_groups(mailboxes, &reading->groups_arena);
+    if (mailboxes->accounts != NULL) {
+        reading->deputations = ph_deputations_of(mailboxes->accounts, user, &reading->groups_arena);
+        if (reading->deputations == NULL && new_name.len > 0) {
+            reading->deputations = ph_deputations_of(mailboxes->accounts, new_name, &reading->groups_arena);
+        }
+    }
     int result = ph_db_query_each(mailboxes->db, reads, PH_SHARES_READS, NULL, take_ids, reading, err);
     result = end_reading(reading, result, &shares, err);
     return result == PH_OK ? list_shares(shares, each, ctx) : result;

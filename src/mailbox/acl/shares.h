@@ -16,7 +16,7 @@
 
 enum {
     PH_SHARES_KEPT_MS = 10000,
-    PH_SHARES_MAX = 10000,       /* with one user and their groups; more are not seen */
+    PH_SHARES_MAX = 10000, /* with one user and their groups; more are hidden, and reported as a problem */
     PH_SHARES_ANYONE_MAX = 1000, /* and with anyone, by whoever likes to */
 };
 
@@ -56,8 +56,10 @@ const struct ph_share *ph_shares_find_name(const struct ph_shares *shares, struc
 /* Returns PH_EUNAVAILABLE if a share may be missing because the members of a group could not be read. */
 int ph_shares_check_complete(const struct ph_shares *shares, struct ph_error *err) PH_MUST_USE;
 
-/* Like ph_mailbox_list_shared, as if USER were in every group and no domain were isolated. It does not use the directory, which may be renaming the user. */
+/* Like ph_mailbox_list_shared, as if USER were in every group and no domain were isolated, and without a limit. It does not use the
+ * directory, which may be renaming the user. NEW_NAME is the target of such a rename, or empty. */
 int ph_mailbox_list_maybe_shared(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                                 struct ph_bytes new_name,
                                  int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
                                  struct ph_error *err) PH_MUST_USE;
 /* Calls EACH for every mailbox that others let ACCESS's user look up, by owner and name; stops with its result where that is not

@@ -11,6 +11,7 @@
 #include "account/record_rows.h"
 #include "account/records.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "base/utf8.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
@@ -435,7 +436,7 @@ void ph_metadata_forget_mailbox(const struct ph_uuid *mailbox, struct ph_plan *p
     ph_store_annotation_remove_all(plan, mailbox);
 }
 
-/* ---- Renaming a user ---- */
+/* ---- Renaming and removing a user ---- */
 
 struct shared_ids {
     PH_ARRAY(struct ph_uuid) list;
@@ -457,21 +458,33 @@ static struct ph_annotation_range private_range(struct ph_mailboxes *mailboxes, 
     return (struct ph_annotation_range){*id, find_place(mailboxes, &access, &mailbox, true, arena).before};
 }
 
-int ph_metadata_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                          struct ph_error *err)
+/* Gives FROM's private entries in other users' mailboxes to TO, or removes them if TO is empty. */
+static int move_private(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
+                        struct ph_error *err)
 {
     struct shared_ids ids = {0};
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    int result = ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_METADATA, from, to, err);
-    result =
-        result == PH_OK ? ph_mailbox_list_maybe_shared(mailboxes, from, add_shared_id, &ids, err) : result;
+    int result = ph_mailbox_list_maybe_shared(mailboxes, from, to, add_shared_id, &ids, err);
     for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
-        result = ph_store_annotation_move(mailboxes->db, mailboxes->clock,
-                                          private_range(mailboxes, from, &ids.list.items[i], &arena),
-                                          private_range(mailboxes, to, &ids.list.items[i], &arena), err);
+        const struct ph_annotation_range range = private_range(mailboxes, from, &ids.list.items[i], &arena);
+        result = to.len == 0 ? ph_store_annotation_clear(mailboxes->db, range, err)
+                             : ph_store_annotation_move(mailboxes->db, mailboxes->clock, range,
+                                                        private_range(mailboxes, to, &range.id, &arena), err);
     }
     ph_array_fini(&ids.list);
     ph_arena_fini(&arena);
     return result;
+}
+
+int ph_metadata_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
+                          struct ph_error *err)
+{
+    PH_TRY(ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_METADATA, from, to, err));
+    return move_private(mailboxes, from, to, err);
+}
+
+int ph_metadata_forget_reader(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+{
+    return move_private(mailboxes, user, PH_BYTES(""), err);
 }

@@ -61,6 +61,10 @@ int ph_metadata_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
                     const struct ph_metadata_rules *rules, enum ph_metadata_refusal *out_refusal,
                     struct ph_error *err) PH_MUST_USE;
 
+/* Removes USER's private entries from the mailboxes of others. Call it while USER's rights still lead to those mailboxes. */
+int ph_metadata_forget_reader(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                              struct ph_error *err) PH_MUST_USE;
+
 /* How a feed (mailbox/feed.h) names an entry that was set: the mailbox (empty: the server), a NUL, the entry. */
 struct ph_bytes ph_metadata_feed_name(struct ph_arena *arena, struct ph_bytes mailbox, struct ph_bytes entry);
 

@@ -44,6 +44,9 @@ struct ph_annotation_range {
 /* Copies the annotations of FROM to TO, replacing the prefix, and then removes them. Marks keep their expiry. */
 int ph_store_annotation_move(struct ph_db *db, const struct ph_clock *clock, struct ph_annotation_range from,
                              struct ph_annotation_range to, struct ph_error *err) PH_MUST_USE;
+/* Removes the annotations of RANGE. */
+int ph_store_annotation_clear(struct ph_db *db, struct ph_annotation_range range,
+                              struct ph_error *err) PH_MUST_USE;
 
 /* A mark is an entry that expires. Its key starts with "#", and its value is the Unix time of its expiry in milliseconds.
  * Sets the mark for SECONDS, but for a year at most. Without transactions, it is written after the rest of PLAN. */

@@ -36,6 +36,23 @@ static void plan_copy(struct ph_db *db, const struct ph_clock *clock, struct ph_
     }
 }
 
+static int remove_entries(struct ph_db *db, struct ph_annotation_range range, struct entries *entries,
+                          struct ph_error *err)
+{
+    struct ph_plan plan;
+    if (entries->list.count == 0) {
+        return PH_OK;
+    }
+    ph_plan_init(&plan, &entries->arena);
+    if (range.prefix.len == 0) {
+        ph_store_annotation_remove_all(&plan, &range.id);
+    }
+    for (size_t i = 0; range.prefix.len > 0 && i < entries->list.count; i++) {
+        ph_store_annotation_remove(&plan, &range.id, entries->list.items[i].key);
+    }
+    return ph_db_apply(db, &plan, err);
+}
+
 int ph_store_annotation_move(struct ph_db *db, const struct ph_clock *clock, struct ph_annotation_range from,
                              struct ph_annotation_range to, struct ph_error *err)
 {
@@ -54,16 +71,18 @@ int ph_store_annotation_move(struct ph_db *db, const struct ph_clock *clock, str
         } while (i < count && plan.count < PLAN_ROWS_MAX && bytes + list[i].value.len < PLAN_BYTES_MAX);
         result = plan.count > 0 ? ph_db_apply(db, &plan, err) : PH_OK;
     }
-    if (result == PH_OK && count > 0) {
-        ph_plan_init(&plan, &entries.arena);
-        if (from.prefix.len == 0) {
-            ph_store_annotation_remove_all(&plan, &from.id);
-        }
-        for (size_t i = 0; from.prefix.len > 0 && i < count; i++) {
-            ph_store_annotation_remove(&plan, &from.id, list[i].key);
-        }
-        result = ph_db_apply(db, &plan, err);
-    }
+    result = result == PH_OK ? remove_entries(db, from, &entries, err) : result;
+    ph_array_fini(&entries.list);
+    ph_arena_fini(&entries.arena);
+    return result;
+}
+
+int ph_store_annotation_clear(struct ph_db *db, struct ph_annotation_range range, struct ph_error *err)
+{
+    struct entries entries = {0};
+    ph_arena_init(&entries.arena, 0);
+    int result = ph_store_annotation_list(db, &range.id, range.prefix, add_entry, &entries, err);
+    result = result == PH_OK ? remove_entries(db, range, &entries, err) : result;
     ph_array_fini(&entries.list);
     ph_arena_fini(&entries.arena);
     return result;
