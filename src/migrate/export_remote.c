@@ -11,8 +11,10 @@
 
 #include "base/arena.h"
 #include "base/date_split.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/spool.h"
+#include "migrate/export_present.h"
 #include "migrate/format/dovecot_keywords.h"
 #include "migrate/imap/remote_listing.h"
 #include "migrate/imap/remote_name.h"
@@ -29,6 +31,7 @@ struct item {
     struct ph_export_message message; /* its texts are the arena's */
     uint64_t offset;
     uint64_t octets;
+    uint64_t digest;
 };
 
 struct ph_remote_export {
@@ -36,8 +39,8 @@ struct ph_remote_export {
     struct ph_remote *remote;
     struct ph_buf wire; /* the name of the mailbox there */
     struct ph_remote_listing listing;
-    size_t *by_name; /* indexes of the listing */
-    bool *is_taken;  /* by one of ours */
+    struct ph_export_present present;
+    struct ph_arena heads_arena;
     struct ph_remote_export_counts counts;
     struct ph_spool batch;
     struct item items[BATCH_MESSAGES];
@@ -197,11 +200,10 @@ static int flush(struct ph_remote_export *export, struct ph_error *err)
 int ph_remote_export_message(struct ph_remote_export *export, const struct ph_export_message *message,
                              struct ph_error *err)
 {
-    bool is_full = export->item_count == BATCH_MESSAGES ||
-                   (export->item_count > 0 && export->batch.size + message->octets > BATCH_BYTES);
+    bool is_full = export->item_count == BATCH_MESSAGES || export->batch.size + message->octets > BATCH_BYTES;
     int result = is_full ? flush(export, err) : PH_OK;
     struct item *item = &export->items[export->item_count];
-    *item = (struct item){*message, export->batch.size, 0};
+    *item = (struct item){*message, export->batch.size, 0, PH_EXPORT_DIGEST_EMPTY};
     item->message.kept.keywords = ph_arena_bytes(&export->arena, message->kept.keywords);
     item->message.kept.uidl = (struct ph_bytes){NULL, 0};
     return result;
@@ -209,15 +211,10 @@ int ph_remote_export_message(struct ph_remote_export *export, const struct ph_ex
 
 int ph_remote_export_octets(struct ph_remote_export *export, struct ph_bytes octets, struct ph_error *err)
 {
-    export->items[export->item_count].octets += octets.len;
+    struct item *item = &export->items[export->item_count];
+    item->octets += octets.len;
+    item->digest = ph_export_digest(item->digest, octets);
     return ph_spool_write(&export->batch, octets, err);
-}
-
-int ph_remote_export_message_end(struct ph_remote_export *export, bool is_whole, struct ph_error *err)
-{
-    (void)err;
-    export->item_count += is_whole ? 1 : 0;
-    return PH_OK;
 }
 
 /* ---- Flags of what is there ---- */
@@ -281,41 +278,61 @@ static int want_flags(struct ph_remote_export *export, const struct ph_remote_li
 
 /* ---- What is there ---- */
 
-static int by_name(const void *a, const void *b, void *ctx)
+void ph_remote_export_head(struct ph_remote_export *export, const struct ph_export_message *message,
+                           struct ph_bytes message_id)
 {
-    const struct ph_remote_listed *list = ctx;
-    size_t left = *(const size_t *)a;
-    size_t right = *(const size_t *)b;
-    if (list[left].name != list[right].name) {
-        return list[left].name < list[right].name ? -1 : 1;
-    }
-    return left < right ? -1 : left > right;
+    struct ph_export_message copy = *message;
+    copy.kept =
+        (struct ph_message_kept){.flags = message->kept.flags,
+                                 .keywords = ph_arena_bytes(&export->heads_arena, message->kept.keywords)};
+    ph_export_present_add(&export->present, &copy, message_id);
 }
 
-int ph_remote_export_has(struct ph_remote_export *export, const struct ph_export_message *message,
-                         struct ph_bytes message_id, bool *out_has, struct ph_error *err)
+static int count_present(struct ph_remote_export *export, const struct ph_export_head *head,
+                         struct ph_error *err)
 {
-    uint64_t name = ph_remote_message_name(message_id, message->internal_date_ms, message->octets);
-    const struct ph_remote_listing *listing = &export->listing;
-    size_t from = 0;
-    size_t to = listing->count;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        if (listing->list[export->by_name[middle]].name < name) {
-            from = middle + 1;
+    export->counts.present++;
+    return head->there == NULL ? PH_OK : want_flags(export, head->there, &head->kept, err);
+}
+
+int ph_remote_export_compare(struct ph_remote_export *export, void (*needs)(void *ctx, uint64_t uid),
+                             struct ph_error *err)
+{
+    struct ph_error trouble = {0};
+    const int result =
+        ph_export_present_compare(&export->present, export->remote, &export->listing, &trouble);
+    if (result == PH_EDENIED) {
+        export->options.problem(export->options.ctx, "the mailbox", trouble.text);
+    } else if (result != PH_OK) {
+        *err = trouble;
+        return result;
+    }
+    for (size_t i = 0; i < export->present.heads.count; i++) {
+        const struct ph_export_head *head = &export->present.heads.items[i];
+        if (head->fate == PH_EXPORT_PRESENT) {
+            PH_TRY(count_present(export, head, err));
+        } else if (head->fate == PH_EXPORT_MISSING && export->options.is_dry) {
+            export->counts.brought++;
         } else {
-            to = middle;
+            needs(export->options.ctx, head->uid);
         }
     }
-    *out_has = false;
-    for (; from < listing->count && listing->list[export->by_name[from]].name == name; from++) {
-        if (!export->is_taken[from]) {
-            export->is_taken[from] = true;
-            export->counts.present++;
-            *out_has = true;
-            return want_flags(export, &listing->list[export->by_name[from]], &message->kept, err);
-        }
+    return PH_OK;
+}
+
+int ph_remote_export_message_end(struct ph_remote_export *export, bool is_whole, struct ph_error *err)
+{
+    const struct item *item = &export->items[export->item_count];
+    if (!is_whole) {
+        return PH_OK;
     }
+    const struct ph_export_head *head =
+        ph_export_present_by_content(&export->present, item->message.uid, item->digest);
+    if (head != NULL && head->fate == PH_EXPORT_PRESENT) {
+        return count_present(export, head, err);
+    }
+    export->counts.brought += export->options.is_dry ? 1 : 0;
+    export->item_count += export->options.is_dry ? 0 : 1;
     return PH_OK;
 }
 
@@ -334,10 +351,8 @@ static int run_on_name(struct ph_remote_export *export, const char *verb, struct
 static void forget_mailbox(struct ph_remote_export *export)
 {
     ph_remote_listing_fini(&export->listing);
-    free(export->by_name);
-    free(export->is_taken);
-    export->by_name = NULL;
-    export->is_taken = NULL;
+    ph_export_present_fini(&export->present);
+    ph_arena_reset(&export->heads_arena);
     export->counts = (struct ph_remote_export_counts){0};
 }
 
@@ -365,15 +380,6 @@ int ph_remote_export_mailbox(struct ph_remote_export *export, struct ph_bytes na
     if (result != PH_OK) {
         return result == PH_EDENIED ? PH_EINVALID : result;
     }
-    size_t count = export->listing.count;
-    export->by_name = ph_alloc((count + 1) * sizeof export->by_name[0]);
-    export->is_taken = ph_zalloc(count + 1);
-    for (size_t i = 0; i < count; i++) {
-        export->by_name[i] = i;
-    }
-    if (count > 0) {
-        qsort_r(export->by_name, count, sizeof export->by_name[0], by_name, export->listing.list);
-    }
     *err = (struct ph_error){0};
     return PH_OK;
 }
@@ -400,6 +406,7 @@ int ph_remote_export_begin(const struct ph_remote_export_options *options,
     export->flag_set = PH_BUF(HEAD_BYTES / 2);
     export->flag_words = PH_BUF(HEAD_BYTES / 2);
     ph_arena_init(&export->arena, 0);
+    ph_arena_init(&export->heads_arena, 0);
     ph_spool_init(&export->batch, options->spool_directory, 2 * BATCH_BYTES,
                   options->message_max_bytes + 2 * BATCH_BYTES);
     int result = ph_remote_open(options->remote, &export->remote, err);
@@ -421,6 +428,7 @@ void ph_remote_export_end(struct ph_remote_export **export_ptr)
     ph_remote_close(&export->remote);
     ph_spool_fini(&export->batch);
     ph_arena_fini(&export->arena);
+    ph_arena_fini(&export->heads_arena);
     ph_buf_fini(&export->wire);
     ph_buf_fini(&export->flag_set);
     ph_buf_fini(&export->flag_words);

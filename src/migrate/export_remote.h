@@ -3,10 +3,9 @@
  * Mail brought to an account at another IMAP server: APPEND, with flags, keywords and internal dates. UIDs are the other
  * server's.
  *
- * What is there already is known by its date and its Message-ID (or its size, where it has none), and counted: of two alike here
- * and one there, one is missing. So whoever was interrupted runs it again, and nothing is there twice.
+ * Messages that are there already are skipped (export_present.h), so an interrupted export can be repeated.
  *
- * Life: begin; for each mailbox: mailbox; has, for every message; then message, octets..., message_end for those that it has not;
+ * Life: begin; for each mailbox: mailbox; head, for every message; compare; message, octets..., message_end for those that it needs;
  * mailbox_end; end. Threads: one. Errors: PH_EUNAVAILABLE, PH_EDENIED (the login).
  */
 #ifndef PH_TASK_EXPORT_REMOTE_H
@@ -40,9 +39,13 @@ void ph_remote_export_end(struct ph_remote_export **export);
 /* Makes it where it is not there. PH_EINVALID: the server takes no such mailbox; it is then left out. */
 int ph_remote_export_mailbox(struct ph_remote_export *export, struct ph_bytes name, bool is_subscribed,
                              struct ph_error *err) PH_MUST_USE;
-/* Each message once, by UID. MESSAGE_ID is its field's value. One that is there is given the flags that it lacks. */
-int ph_remote_export_has(struct ph_remote_export *export, const struct ph_export_message *message,
-                         struct ph_bytes message_id, bool *out_has, struct ph_error *err) PH_MUST_USE;
+/* Registers each message once, by UID. MESSAGE_ID is its field's value. */
+void ph_remote_export_head(struct ph_remote_export *export, const struct ph_export_message *message,
+                           struct ph_bytes message_id);
+/* Calls NEEDS, with the context of the options, for each message to upload or to compare by content. One that is there gets the flags
+ * that it lacks. */
+int ph_remote_export_compare(struct ph_remote_export *export, void (*needs)(void *ctx, uint64_t uid),
+                             struct ph_error *err) PH_MUST_USE;
 int ph_remote_export_message(struct ph_remote_export *export, const struct ph_export_message *message,
                              struct ph_error *err) PH_MUST_USE;
 int ph_remote_export_octets(struct ph_remote_export *export, struct ph_bytes octets,

@@ -29,6 +29,8 @@ struct import {
     struct ph_import_candidates candidates;
     bool has_all_candidates; /* also those with a record from the folder's origin */
     bool pairs;              /* see wants_pairs */
+    bool
+        may_have_new_names; /* a Maildir folder without UIDs is imported again, and its files may have been renamed */
     struct ph_spool batch;
     unsigned batch_count;
     uint64_t batch_octets;
@@ -112,7 +114,7 @@ static int keep_key(struct import *import, const struct ph_source_message *messa
 }
 
 /* Reads the folder's candidates when its first message arrives. A record from its origin excludes a stored message, unless the origin
- * does not identify a source, or a program can rewrite the file. */
+ * does not identify a source, or a program can rewrite or rename the file. */
 static int offer_candidates(struct import *import, const struct ph_source_message *message,
                             struct ph_error *err)
 {
@@ -120,7 +122,7 @@ static int offer_candidates(struct import *import, const struct ph_source_messag
     if (!import->pairs) {
         return PH_OK;
     }
-    const bool needs_all = message->is_converted || message->is_numbered ||
+    const bool needs_all = message->is_converted || message->is_numbered || import->may_have_new_names ||
                            (import->folder.origin == 0 && !ph_source_is_listed(import->source));
     int result = PH_OK;
     if (import->folder.candidates == NULL || (needs_all && !import->has_all_candidates)) {
@@ -312,7 +314,7 @@ static bool wants_pairs(const struct import *import, const struct ph_source_fold
                         struct ph_import_begun begun)
 {
     const bool is_maildir = !ph_source_is_listed(import->source) && ph_source_identity(import->source) != 0;
-    return !is_maildir || begun.has_switched ||
+    return !is_maildir || begun.has_switched || import->may_have_new_names ||
            (begun.keeps_uids && !(folder->is_export && import->options->mailbox != NULL));
 }
 
@@ -340,7 +342,7 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
         folder->counters,
         .may_be_export = folder->is_export || ph_source_identity(import->source) == 0,
         .is_forced = import->options->accepts_older,
-        .mailboxes = import->options->takes_deletions ? NULL : &import->deletions.mailboxes};
+        .mailboxes = &import->deletions.mailboxes};
     const uint64_t keys_before = import->deletions.keys.size;
     if (folder->uid_next > UID_NEXT_MAX) {
         /* What is delivered later could have no UID that IMAP can say. */
@@ -359,6 +361,8 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
         result =
             import->target->begin(import->target->ctx, &import->folder, &begun, &import->counts, &trouble_of);
         add_counts(import->total, &import->counts);
+        import->may_have_new_names =
+            folder->lacks_uids && ph_import_deletions_is_repeated(&import->deletions, name);
         import->pairs = wants_pairs(import, folder, begun);
     }
     if (result == PH_IMPORT_RECREATED) {

@@ -42,7 +42,7 @@ struct ph_import_folder {
     bool takes_deletions;
     struct ph_source_counters counters;
     bool may_be_export;                          /* of this account: see import_existing.h */
-    bool is_forced;                              /* see import_relink.h */
+    bool is_forced;                              /* see import_relink.h and import_sweep.h */
     const struct ph_import_mailboxes *mailboxes; /* among which it may have been renamed; may be NULL */
 };
 
@@ -68,8 +68,8 @@ struct ph_import_mailbox {
     int64_t stamp;
     bool keeps_uids;
     bool is_subscribed;
-    uint32_t adopted; /* the UIDVALIDITY that it took from any source */
-    bool is_listed;   /* set by the import: a folder of the source goes there */
+    int64_t imported_as; /* the hash of its name in the last import from any source */
+    bool is_listed;      /* set by the import: a folder of the source goes there */
 };
 
 struct ph_import_mailboxes {

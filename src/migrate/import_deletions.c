@@ -75,23 +75,25 @@ static bool is_inbox(const struct ph_folder_name *name)
     return !name->has_suffix && ph_mailbox_name_is_inbox(ph_bytes_str(name->wanted));
 }
 
+bool ph_import_deletions_is_repeated(const struct ph_import_deletions *deletions,
+                                     const struct ph_folder_name *name)
+{
+    const struct ph_import_mailbox *mailbox = find_mailbox(deletions, name->mailbox);
+    return mailbox != NULL && mailbox->origin != 0;
+}
+
 int ph_import_deletions_skip_unchanged(struct ph_import_deletions *deletions, struct ph_error *err)
 {
-    if (deletions->identity == 0) {
-        return PH_OK;
-    }
-    PH_TRY(deletions->options->takes_deletions ? ph_source_read_stamps(deletions->source, err) : PH_OK);
+    const bool deletes = deletions->options->takes_deletions && deletions->identity != 0;
+    PH_TRY(deletes ? ph_source_read_stamps(deletions->source, err) : PH_OK);
     PH_TRY(deletions->target->list_mailboxes(deletions->target->ctx, deletions->identity,
                                              &deletions->mailboxes, err));
-    if (!deletions->options->takes_deletions) {
-        return PH_OK; /* the list only serves to find renamed mailboxes */
-    }
     if (deletions->mailboxes.all.count > 0) {
         qsort(deletions->mailboxes.all.items, deletions->mailboxes.all.count,
               sizeof(struct ph_import_mailbox), by_name);
     }
     struct ph_folder_names *names = ph_source_folder_names(deletions->source);
-    for (size_t i = 0; i < names->count; i++) {
+    for (size_t i = 0; deletes && i < names->count; i++) {
         struct ph_folder_name *name = &names->list[i];
         struct ph_import_mailbox *mailbox = find_mailbox(deletions, name->mailbox);
         if (mailbox == NULL) {
@@ -337,6 +339,12 @@ static int check(struct ph_import_deletions *deletions, const char **out_reason,
     for (size_t i = 0; i < deletions->pending.count; i++) {
         struct ph_import_pending *one = &deletions->pending.items[i];
         PH_TRY(sweep(deletions, one, true, err));
+        if (one->deletion.foreign > 0) {
+            *out_reason =
+                "some of the mail was imported under another host name, login name or path; use that one, "
+                "or if this is the same source, run the import once with --force";
+            return PH_OK;
+        }
         deletes_mail |= one->deletion.removed > 0;
         deletes_folder |= one->deletion.is_whole;
         empties_folder |= one->deletion.removed > 0 && (one->deletion.is_whole || one->messages == 0);

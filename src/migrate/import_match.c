@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "mailbox/maildrop/listing.h"
 #include "migrate/import_flags.h"
+#include "migrate/import_sweep.h"
 #include "store/message/state.h"
 
 enum { CHUNK = 256, PIECE_BYTES = 65536 };
@@ -79,6 +80,7 @@ int ph_import_is_served_copy(struct ph_mailboxes *mailboxes, const struct ph_mai
 struct recorded {
     int64_t origin;
     PH_ARRAY(struct ph_uuid) ids;
+    PH_ARRAY(struct ph_imported) others;
 };
 
 static int note_recorded(void *ctx, struct ph_bytes key, const struct ph_imported *imported)
@@ -87,8 +89,36 @@ static int note_recorded(void *ctx, struct ph_bytes key, const struct ph_importe
     struct recorded *recorded = ctx;
     if (imported->origin == recorded->origin) {
         ph_array_push(&recorded->ids, imported->message_id);
+    } else if (imported->origin != 0 && recorded->origin > 0) {
+        ph_array_push(&recorded->others, *imported);
     }
     return 0;
+}
+
+static int by_origin(const void *a, const void *b)
+{
+    const int64_t left = ((const struct ph_imported *)a)->origin;
+    const int64_t right = ((const struct ph_imported *)b)->origin;
+    return left < right ? -1 : left > right;
+}
+
+/* Adds the messages that were imported under an earlier name of the source. */
+static int add_aliases(const struct ph_import_link *link, struct recorded *recorded, struct ph_error *err)
+{
+    struct ph_imported *others = recorded->others.items;
+    bool is_alias = false;
+    if (recorded->others.count > 0) {
+        qsort(others, recorded->others.count, sizeof *others, by_origin);
+    }
+    for (size_t i = 0; i < recorded->others.count; i++) {
+        if (i == 0 || others[i].origin != others[i - 1].origin) {
+            PH_TRY(ph_import_is_alias(link, others[i].origin, &is_alias, err));
+        }
+        if (is_alias) {
+            ph_array_push(&recorded->ids, others[i].message_id);
+        }
+    }
+    return PH_OK;
 }
 
 static int by_id(const void *a, const void *b)
@@ -104,8 +134,10 @@ static int drop_recorded(struct ph_mailboxes *mailboxes, const struct ph_mailbox
         return PH_OK;
     }
     struct recorded recorded = {.origin = origin};
-    const int result =
+    const struct ph_import_link link = {mailboxes, mailbox, 0, origin};
+    int result =
         ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, note_recorded, &recorded, err);
+    result = result == PH_OK ? add_aliases(&link, &recorded, err) : result;
     if (result == PH_OK && recorded.ids.count > 0) {
         qsort(recorded.ids.items, recorded.ids.count, sizeof *ids, by_id);
         size_t kept = 0;
@@ -117,6 +149,7 @@ static int drop_recorded(struct ph_mailboxes *mailboxes, const struct ph_mailbox
         *count = kept;
     }
     ph_array_fini(&recorded.ids);
+    ph_array_fini(&recorded.others);
     return result;
 }
 

@@ -7,57 +7,25 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "db/ahead.h"
-#include "mailbox/cluster/reconcile.h"
 #include "mailbox/maildrop/unique_uidl.h"
 #include "mailbox/message/properties.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/user/quota.h"
-#include "migrate/import_existing.h"
 #include "migrate/import_flags.h"
 #include "migrate/import_match.h"
+#include "migrate/import_present.h"
 #include "migrate/import_sweep.h"
-#include "migrate/import_wire.h"
 #include "mime/header.h"
-#include "mime/summary.h"
-#include "store/mailbox/import_state.h"
 #include "store/message/id.h"
 #include "store/message/pop3_metadata.h"
-#include "store/message/state.h"
 
 enum { BATCH_MAX = 1024, PIECE_BYTES = 65536 };
 
 static const struct ph_access administrator = {.is_administrator = true};
 
-struct item {
-    struct ph_import_record record;
-    uint64_t offset; /* of its octets in the batch */
-    struct ph_uuid message_id;
-    struct ph_imported before; /* of one that is present, or was begun */
-    bool is_begun;
-    bool is_existing; /* present without an import record; its content has been compared */
-    bool is_matched;  /* gets its import record in this batch: see import_match.h */
-    struct ph_import_outcome outcome;
-};
-
-struct putting {
-    const struct ph_import_store *store;
-    const struct ph_import_into *into;
-    struct ph_db *db;
-    struct ph_spool *batch;
-    struct ph_arena *arena;
-    struct ph_mailbox mailbox;
-    uint64_t uid_limit; /* UIDs up to it are kept; 0: none */
-    bool exists;
-    bool is_renewed;  /* got a new UIDVALIDITY in this batch */
-    bool was_adopted; /* from this source, even if its UIDVALIDITY was renewed since */
-    struct item *items;
-    unsigned count;
-    struct ph_summary summary;
-};
-
 /* ---- The batch ---- */
 
-static int read_line(struct putting *p, uint64_t *at, struct ph_bytes *out_line, struct ph_error *err)
+static int read_line(struct ph_import_batch *p, uint64_t *at, struct ph_bytes *out_line, struct ph_error *err)
 {
     uint8_t *start = ph_arena_alloc(p->arena, PH_IMPORT_LINE_MAX);
     uint64_t left = p->batch->size - *at;
@@ -72,14 +40,14 @@ static int read_line(struct putting *p, uint64_t *at, struct ph_bytes *out_line,
                                : ph_fail(err, PH_EINVALID, "the import batch has an unterminated line");
 }
 
-static int read_batch(struct putting *p, struct ph_error *err)
+static int read_batch(struct ph_import_batch *p, struct ph_error *err)
 {
     p->items = ph_arena_zalloc(p->arena, BATCH_MAX * sizeof *p->items);
     for (uint64_t at = 0; at < p->batch->size;) {
         if (p->count == BATCH_MAX) {
             return ph_fail(err, PH_ELIMIT, "more than %d messages in a batch", BATCH_MAX);
         }
-        struct item *item = &p->items[p->count];
+        struct ph_import_item *item = &p->items[p->count];
         struct ph_bytes line;
         int result = read_line(p, &at, &line, err);
         if (result == PH_OK) {
@@ -100,7 +68,7 @@ static int read_batch(struct putting *p, struct ph_error *err)
 
 /* ---- Where it goes ---- */
 
-static int open_mailbox(struct putting *p, struct ph_error *err)
+static int open_mailbox(struct ph_import_batch *p, struct ph_error *err)
 {
     struct ph_error trouble = {0};
     int result = ph_mailbox_open(p->store->mailboxes, &administrator, p->into->user, p->into->mailbox,
@@ -127,71 +95,9 @@ static int open_mailbox(struct putting *p, struct ph_error *err)
     return PH_OK;
 }
 
-/* Where a plan is not all or nothing, one that broke off may have left the word that a message was imported, and no message, or one that
- * nothing lists. */
-static int look_for_begun(struct putting *p, struct item *item, struct ph_error *err)
-{
-    struct ph_message_state state = {0};
-    int result =
-        ph_store_message_state_get(p->db, &p->mailbox.id, &item->before.message_id, 1, p->arena, &state, err);
-    item->is_begun = result == PH_OK && !state.exists;
-    item->before.has_flags = false;
-    if (result == PH_OK && state.exists && !p->into->is_dry) {
-        struct ph_suspect suspect = {state.row.message_id, state.row.uid, .uidl = item->record.kept.uidl};
-        result = ph_reconcile(p->store->mailboxes,
-                              &(struct ph_suspects){p->mailbox.id, &suspect, 1, PH_RECONCILE_OVERRIDE}, err);
-    }
-    return item->is_begun ? PH_ENOTFOUND : result;
-}
-
-/* Sorts out what was imported before. */
-static int look(struct putting *p, struct item *item, struct ph_error *err)
-{
-    struct ph_error trouble = {0};
-    int result = p->exists
-                     ? ph_store_imported_get(p->db, &p->mailbox.id, item->record.key, &item->before, &trouble)
-                     : PH_ENOTFOUND;
-    if (result == PH_ENOTFOUND && p->exists && item->record.has_former_key) {
-        result =
-            ph_store_imported_get(p->db, &p->mailbox.id, item->record.former_key, &item->before, &trouble);
-        if (result == PH_OK) {
-            memcpy(item->record.key, item->record.former_key, sizeof item->record.key);
-        }
-    }
-    if (result == PH_OK && item->before.has_flags && item->before.flags == PH_IMPORTED_BEGUN) {
-        result = look_for_begun(p, item, &trouble);
-    }
-    if (result == PH_OK) {
-        item->outcome.fate = PH_IMPORT_PRESENT;
-        item->message_id = item->before.message_id;
-    } else if (result == PH_ENOTFOUND) {
-        item->outcome.fate = PH_IMPORT_NEW;
-        result = PH_OK;
-    } else {
-        *err = trouble;
-    }
-    return result;
-}
-
-static int look_all(struct putting *p, struct ph_error *err)
-{
-    for (unsigned i = 0; p->exists && i < p->count; i++) {
-        ph_store_imported_read_ahead(p->db, &p->mailbox.id, p->items[i].record.key);
-        if (p->items[i].record.has_former_key) {
-            ph_store_imported_read_ahead(p->db, &p->mailbox.id, p->items[i].record.former_key);
-        }
-    }
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < p->count; i++) {
-        result = look(p, &p->items[i], err);
-    }
-    ph_db_ahead_drop();
-    return result;
-}
-
 /* ---- Adding ---- */
 
-static int find_header_end(struct putting *p, const struct item *item, uint64_t *out_bytes,
+static int find_header_end(struct ph_import_batch *p, const struct ph_import_item *item, uint64_t *out_bytes,
                            struct ph_error *err)
 {
     struct ph_header_end end = {0};
@@ -216,7 +122,7 @@ static int find_header_end(struct putting *p, const struct item *item, uint64_t 
     return result;
 }
 
-static int summarize(struct putting *p, const struct item *item, struct ph_append *message,
+static int summarize(struct ph_import_batch *p, const struct ph_import_item *item, struct ph_append *message,
                      struct ph_error *err)
 {
     int result = PH_OK;
@@ -246,7 +152,7 @@ static int summarize(struct putting *p, const struct item *item, struct ph_appen
 }
 
 /* Another message has ITEM's reserved UID. This comes before ITEM is stored, because a repeated import would find it present. */
-static int renew_uid_validity(struct putting *p, struct item *item, struct ph_error *err)
+static int renew_uid_validity(struct ph_import_batch *p, struct ph_import_item *item, struct ph_error *err)
 {
     /* With a record, the UID was taken by an interrupted or concurrent import of the same message. */
     struct ph_imported record;
@@ -259,7 +165,8 @@ static int renew_uid_validity(struct putting *p, struct item *item, struct ph_er
 }
 
 /* The UID to ask for, or none. */
-static int choose_uid(struct putting *p, struct item *item, uint64_t *out_uid, struct ph_error *err)
+static int choose_uid(struct ph_import_batch *p, struct ph_import_item *item, uint64_t *out_uid,
+                      struct ph_error *err)
 {
     uint64_t uid = item->record.uid;
     *out_uid = 0;
@@ -286,7 +193,8 @@ static int choose_uid(struct putting *p, struct item *item, uint64_t *out_uid, s
     return result;
 }
 
-static int add(struct putting *p, struct item *item, struct ph_plan *plan, struct ph_error *err)
+static int add(struct ph_import_batch *p, struct ph_import_item *item, struct ph_plan *plan,
+               struct ph_error *err)
 {
     struct ph_append_origin origin = {
         .kept = item->record.kept,
@@ -356,8 +264,8 @@ static int add(struct putting *p, struct item *item, struct ph_plan *plan, struc
                              err);
 }
 
-static int read_ahead_for_adding(struct putting *p, unsigned from, unsigned to, struct ph_arena *arena,
-                                 struct ph_error *err)
+static int read_ahead_for_adding(struct ph_import_batch *p, unsigned from, unsigned to,
+                                 struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_bytes *uidls = ph_arena_alloc(arena, (to - from + 1) * sizeof *uidls);
     size_t count = 0;
@@ -378,7 +286,7 @@ static int read_ahead_for_adding(struct putting *p, unsigned from, unsigned to, 
 }
 
 /* The new ones of [FROM, TO) in one plan. */
-static int put_range(struct putting *p, unsigned from, unsigned to, struct ph_error *err)
+static int put_range(struct ph_import_batch *p, unsigned from, unsigned to, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -406,11 +314,11 @@ static bool concerns_one(int result)
            result == PH_ECORRUPT;
 }
 
-static int note_lowest_new_uid(const struct putting *p, struct ph_error *err)
+static int note_lowest_new_uid(const struct ph_import_batch *p, struct ph_error *err)
 {
     uint64_t lowest = UINT64_MAX;
     for (unsigned i = 0; i < p->count; i++) {
-        const struct item *item = &p->items[i];
+        const struct ph_import_item *item = &p->items[i];
         if (item->outcome.fate == PH_IMPORT_NEW && item->record.uid != 0 && item->record.uid < lowest) {
             lowest = item->record.uid;
         }
@@ -419,7 +327,7 @@ static int note_lowest_new_uid(const struct putting *p, struct ph_error *err)
     return lowest == UINT64_MAX || link.origin == 0 ? PH_OK : ph_import_note_new_uid(&link, lowest, err);
 }
 
-static int put_all(struct putting *p, struct ph_error *err)
+static int put_all(struct ph_import_batch *p, struct ph_error *err)
 {
     PH_TRY(note_lowest_new_uid(p, err));
     int result = put_range(p, 0, p->count, err);
@@ -430,12 +338,12 @@ static int put_all(struct putting *p, struct ph_error *err)
     result = PH_OK;
     unsigned added = 0;
     for (unsigned i = 0; result == PH_OK && i < p->count; i++) {
-        struct item *item = &p->items[i];
+        struct ph_import_item *item = &p->items[i];
         if (item->outcome.fate != PH_IMPORT_NEW) {
             continue;
         }
         struct ph_error trouble = {0};
-        result = look(p, item, err);
+        result = ph_import_look_up(p, item, err);
         if (result != PH_OK || item->outcome.fate != PH_IMPORT_NEW) {
             continue;
         }
@@ -458,13 +366,14 @@ static int put_all(struct putting *p, struct ph_error *err)
 /* ---- Afterwards ---- */
 
 /* Of those that were there before this batch. */
-static int take_flags(struct putting *p, struct ph_error *err)
+static int take_flags(struct ph_import_batch *p, struct ph_error *err)
 {
     struct ph_import_flags *list = ph_arena_zalloc(p->arena, (p->count + 1) * sizeof *list);
-    struct item **items = ph_arena_alloc(p->arena, (p->count + 1) * sizeof(struct item *));
+    struct ph_import_item **items =
+        ph_arena_alloc(p->arena, (p->count + 1) * sizeof(struct ph_import_item *));
     size_t count = 0;
     for (unsigned i = 0; i < p->count; i++) {
-        struct item *item = &p->items[i];
+        struct ph_import_item *item = &p->items[i];
         if (item->outcome.fate == PH_IMPORT_PRESENT && !item->is_existing &&
             item->before.flags != PH_IMPORTED_DETACHED) {
             items[count] = item;
@@ -488,131 +397,7 @@ static int take_flags(struct putting *p, struct ph_error *err)
     return PH_OK;
 }
 
-static bool has_same_uids(const struct putting *p)
-{
-    return p->was_adopted ||
-           (p->exists && p->into->uid_validity != 0 && p->mailbox.uid_validity == p->into->uid_validity);
-}
-
-/* Marks the new messages that the mailbox has under the same UID, so that they get import records. */
-static int pair_by_uid(struct putting *p, struct ph_error *err)
-{
-    const struct ph_import_existing existing = {p->store->mailboxes, p->arena, p->into->user, &p->mailbox};
-    for (unsigned i = 0; i < p->count; i++) {
-        struct item *item = &p->items[i];
-        if (item->outcome.fate != PH_IMPORT_NEW || item->is_begun) {
-            continue;
-        }
-        PH_TRY(ph_import_existing_bind(&existing, &item->record, &item->is_matched, &item->before, err));
-        if (!item->is_matched) {
-            continue;
-        }
-        /* A concurrent import may have stored this very message since the batch was looked up. */
-        struct item again = {.record = item->record};
-        PH_TRY(look(p, &again, err));
-        item->is_matched = again.outcome.fate == PH_IMPORT_NEW;
-        item->before = item->is_matched ? item->before : again.before;
-        item->outcome.fate = PH_IMPORT_PRESENT;
-        item->before.origin = p->into->origin;
-        item->message_id = item->before.message_id;
-    }
-    return PH_OK;
-}
-
-/* Marks the new messages that the account still has from before they were exported. A damaged one counts as missing. */
-static int find_existing(struct putting *p, struct ph_error *err)
-{
-    struct ph_import_existing existing = {p->store->mailboxes, p->arena, p->into->user,
-                                          has_same_uids(p) ? &p->mailbox : NULL};
-    for (unsigned i = 0; i < p->count; i++) {
-        if (p->items[i].outcome.fate == PH_IMPORT_NEW && !p->items[i].is_begun) {
-            ph_import_existing_read_ahead(&existing, &p->items[i].record);
-        }
-    }
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < p->count; i++) {
-        struct item *item = &p->items[i];
-        const struct ph_mailbox *mailbox = NULL;
-        struct ph_uuid id;
-        uint8_t digest[PH_DIGEST_BYTES];
-        if (item->outcome.fate == PH_IMPORT_NEW && !item->is_begun) {
-            result = ph_import_existing_find(&existing, &item->record, &mailbox, &id, err);
-        }
-        if (result == PH_OK && mailbox != NULL &&
-            ph_import_stored_digest(p->store->mailboxes, mailbox, &id, digest, &(struct ph_error){0}) ==
-                PH_OK &&
-            memcmp(digest, item->record.digest, sizeof digest) == 0) {
-            item->is_existing = true;
-            item->message_id = id;
-            item->outcome.fate = PH_IMPORT_PRESENT;
-            item->outcome.is_verified = p->into->wants_verify && !p->into->is_dry;
-        }
-    }
-    ph_db_ahead_drop();
-    ph_import_existing_fini(&existing);
-    return result;
-}
-
-/* Marks the candidates that are a message of the batch, so that none is also paired with its twin. */
-static void claim_candidates(const struct putting *p)
-{
-    for (unsigned i = 0; i < p->count; i++) {
-        for (size_t k = 0; p->items[i].outcome.fate == PH_IMPORT_PRESENT && k < p->into->candidate_count;
-             k++) {
-            p->into->candidates[k].is_matched |=
-                ph_uuid_eq(&p->into->candidates[k].id, &p->items[i].message_id);
-        }
-    }
-}
-
-/* Marks the new messages that have the content of a candidate. */
-static int pair_by_content(struct putting *p, struct ph_error *err)
-{
-    struct ph_import_match *matches = ph_arena_zalloc(p->arena, (p->count + 1) * sizeof *matches);
-    struct item **items = ph_arena_alloc(p->arena, (p->count + 1) * sizeof(struct item *));
-    size_t count = 0;
-    for (unsigned i = 0; i < p->count; i++) {
-        /* A mail program can leave a deleted copy in its file. That must not mark the stored message as deleted. */
-        const bool is_leftover =
-            p->items[i].record.uid == 0 && (p->items[i].record.kept.flags & PH_FLAG_DELETED) != 0;
-        if (p->items[i].outcome.fate == PH_IMPORT_NEW && !p->items[i].is_begun && !is_leftover) {
-            items[count] = &p->items[i];
-            matches[count++] = (struct ph_import_match){
-                .record = &p->items[i].record, .batch = p->batch, .offset = p->items[i].offset};
-        }
-    }
-    claim_candidates(p);
-    const int result = ph_import_match(p->store->mailboxes, &p->mailbox, p->into->origin, p->into->candidates,
-                                       p->into->candidate_count, matches, count, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        if (matches[i].is_found) {
-            items[i]->is_matched = true;
-            items[i]->outcome.fate = PH_IMPORT_PRESENT;
-            items[i]->before = matches[i].imported;
-            items[i]->message_id = matches[i].imported.message_id;
-        }
-    }
-    return result;
-}
-
-/* Marks the new messages that the account already has. */
-static int find_stored(struct putting *p, struct ph_error *err)
-{
-    const struct ph_import_into *into = p->into;
-    /* In a copy of the mailbox, only the UID identifies a message: one with the same content may be its twin. */
-    if (into->is_after_export && !into->is_dry && has_same_uids(p)) {
-        return pair_by_uid(p, err);
-    }
-    PH_TRY(into->adds_copies || !into->may_be_export ? PH_OK : find_existing(p, err));
-    if (into->pairs_uids && !into->may_be_export && p->exists &&
-        p->mailbox.uid_validity == into->uid_validity) {
-        PH_TRY(pair_by_uid(p, err));
-    }
-    PH_TRY(into->candidate_count == 0 ? PH_OK : pair_by_content(p, err));
-    return into->adds_copies || into->may_be_export ? PH_OK : find_existing(p, err);
-}
-
-static int verify(struct putting *p, struct item *item, struct ph_error *err)
+static int verify(struct ph_import_batch *p, struct ph_import_item *item, struct ph_error *err)
 {
     uint8_t digest[PH_DIGEST_BYTES];
     struct ph_error trouble = {0};
@@ -638,7 +423,7 @@ static int verify(struct putting *p, struct item *item, struct ph_error *err)
     return result;
 }
 
-static int finish(struct putting *p, struct item *item, struct ph_error *err)
+static int finish(struct ph_import_batch *p, struct ph_import_item *item, struct ph_error *err)
 {
     int result = PH_OK;
     if (item->outcome.fate == PH_IMPORT_NEW && item->record.kept.uidl.len > 0) {
@@ -661,7 +446,7 @@ static int finish(struct putting *p, struct item *item, struct ph_error *err)
                                                                                       : result;
 }
 
-static int finish_all(struct putting *p, struct ph_error *err)
+static int finish_all(struct ph_import_batch *p, struct ph_error *err)
 {
     for (unsigned i = 0; i < p->count; i++) {
         if (p->items[i].outcome.fate == PH_IMPORT_NEW && p->items[i].record.kept.uidl.len > 0) {
@@ -681,7 +466,7 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
                   void (*outcome)(void *ctx, unsigned index, const struct ph_import_outcome *outcome),
                   void *ctx, struct ph_error *err)
 {
-    struct putting p = {
+    struct ph_import_batch p = {
         .store = store,
         .into = into,
         .db = ph_mailboxes_db(store->mailboxes),
@@ -693,10 +478,10 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     int result = read_batch(&p, err);
     const bool was_everywhere = ph_db_set_everywhere(into->looks_everywhere);
     result = result == PH_OK ? open_mailbox(&p, err) : result;
-    result = result == PH_OK ? look_all(&p, err) : result;
+    result = result == PH_OK ? ph_import_look_up_all(&p, err) : result;
     (void)ph_db_set_everywhere(was_everywhere);
     if (result == PH_OK && !into->only_looks) {
-        result = find_stored(&p, err);
+        result = ph_import_find_stored(&p, err);
     }
     if (result == PH_OK && !into->is_dry && p.exists) {
         result = take_flags(&p, err);

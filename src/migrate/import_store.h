@@ -36,6 +36,8 @@ struct ph_import_into {
     bool may_be_export;                     /* import_existing.h comes before the candidates */
     struct ph_import_candidate *candidates; /* see import_match.h; their is_matched is set */
     size_t candidate_count;
+    const struct ph_uuid *renamed; /* the mailboxes that had the name MAILBOX in an earlier import */
+    size_t renamed_count;
 };
 
 /* What became of a message. */

@@ -25,12 +25,19 @@ struct kept {
     struct key key;
 };
 
+/* Another origin that has records in the mailbox. */
+struct other {
+    int64_t origin;
+    uint64_t at_source; /* how many of its messages the source has */
+    bool is_alias;
+};
+
 struct sweep {
     int64_t origin;
     bool is_whole;
     uint8_t (*keys)[PH_IMPORT_KEY_BYTES]; /* sorted */
     size_t key_count;
-    uint64_t foreign;
+    PH_ARRAY(struct other) others;
     PH_ARRAY(struct ph_uuid) gone;
     PH_ARRAY(struct key) records; /* of the messages that are gone */
     PH_ARRAY(struct kept) kept;   /* have a record that stays: a source may still have them */
@@ -60,16 +67,31 @@ static int read_keys(struct sweep *sweep, struct ph_spool *keys, struct ph_error
     return result;
 }
 
+static struct other *find_other(struct sweep *sweep, int64_t origin)
+{
+    for (size_t i = 0; i < sweep->others.count; i++) {
+        if (sweep->others.items[i].origin == origin) {
+            return &sweep->others.items[i];
+        }
+    }
+    ph_array_push(&sweep->others, (struct other){.origin = origin});
+    return &sweep->others.items[sweep->others.count - 1];
+}
+
 static int each(void *ctx, struct ph_bytes key, const struct ph_imported *imported)
 {
     struct sweep *sweep = ctx;
-    const bool is_own =
+    bool is_own =
         sweep->is_whole ? imported->origin >> 32 == sweep->origin >> 32 : imported->origin == sweep->origin;
     const bool is_at_source =
         key.len == PH_IMPORT_KEY_BYTES && sweep->key_count > 0 &&
         bsearch(key.ptr, sweep->keys, sweep->key_count, PH_IMPORT_KEY_BYTES, by_key) != NULL;
+    if (!is_own && imported->origin != 0) {
+        struct other *other = find_other(sweep, imported->origin);
+        other->at_source += is_at_source ? 1 : 0;
+        is_own = other->is_alias;
+    }
     if (!is_own || is_at_source || key.len != PH_IMPORT_KEY_BYTES) {
-        sweep->foreign += !is_own && is_at_source && imported->origin != 0 ? 1 : 0;
         struct kept one = {.id = imported->message_id};
         memcpy(one.key.bytes, key.ptr, ph_bytes_first(key, sizeof one.key.bytes).len);
         ph_array_push(&sweep->kept, one);
@@ -88,6 +110,8 @@ static const char FOLDER_NOTE[] = "folder note";
 static const char STAMP_NOTE[] = "stamp note";
 static const char SWITCH_NOTE[] = "switch note";
 static const char RESTORE_NOTE[] = "restore note";
+static const char NAME_NOTE[] = "name note";
+static const char ALIAS_NOTE[] = "alias note";
 
 /* Returns a zeroed *OUT if there is no such note. */
 static int get_note(const struct ph_import_link *link, const char *kind, struct key *out_key,
@@ -138,16 +162,38 @@ int ph_import_read_notes(const struct ph_import_link *link, int64_t *out_origin,
     return PH_OK;
 }
 
-int ph_import_was_named(const struct ph_import_link *link, struct ph_bytes name, bool *out_was_named,
-                        struct ph_error *err)
+int64_t ph_import_name_hash(struct ph_bytes name)
 {
-    struct ph_mailbox former = *link->mailbox;
-    former.name = name;
+    return ph_import_origin(NAME_NOTE, name) >> 32;
+}
+
+int ph_import_note_name(const struct ph_import_link *link, struct ph_bytes name, struct ph_error *err)
+{
+    const struct ph_mailbox unnamed = {.id = link->mailbox->id, .name = PH_BYTES("")};
+    return ph_mailbox_name_is_inbox(link->mailbox->name)
+               ? PH_OK /* a rename moves its messages, and leaves their records */
+               : set_note(&(struct ph_import_link){link->mailboxes, &unnamed}, NAME_NOTE,
+                          ph_import_name_hash(name), err);
+}
+
+int ph_import_read_name(const struct ph_import_link *link, int64_t *out_hash, struct ph_error *err)
+{
+    const struct ph_mailbox unnamed = {.id = link->mailbox->id, .name = PH_BYTES("")};
     struct key key;
     struct ph_imported note;
-    PH_TRY(get_note(&(struct ph_import_link){link->mailboxes, &former, link->source}, FOLDER_NOTE, &key,
-                    &note, err));
-    *out_was_named = note.flags != 0 && note.flags >> 32 == link->origin >> 32;
+    PH_TRY(get_note(&(struct ph_import_link){link->mailboxes, &unnamed}, NAME_NOTE, &key, &note, err));
+    *out_hash = note.flags;
+    return PH_OK;
+}
+
+int ph_import_is_alias(const struct ph_import_link *link, int64_t origin, bool *out_is_alias,
+                       struct ph_error *err)
+{
+    struct key key;
+    struct ph_imported note;
+    PH_TRY(get_note(&(struct ph_import_link){link->mailboxes, link->mailbox, origin}, ALIAS_NOTE, &key, &note,
+                    err));
+    *out_is_alias = note.flags != 0 && note.flags == link->origin >> 32;
     return PH_OK;
 }
 
@@ -189,6 +235,8 @@ int ph_import_note_folder(const struct ph_import_link *link, uint32_t uid_validi
 {
     struct key key;
     struct ph_imported note;
+    PH_TRY(
+        set_note(&(struct ph_import_link){link->mailboxes, link->mailbox, link->origin}, ALIAS_NOTE, 0, err));
     PH_TRY(get_note(link, FOLDER_NOTE, &key, &note, err));
     return (uint32_t)note.flags != 0 ? PH_OK
                                      : set_note(link, FOLDER_NOTE, folder_note(link, uid_validity), err);
@@ -416,14 +464,37 @@ static int drop_kept(const struct ph_import_link *link, struct sweep *sweep, str
     return PH_OK;
 }
 
+/* Sorts the records of the mailbox into SWEEP. It reads them a second time if some belong to an alias. */
+static int read_records(struct ph_import_sweep *request, struct sweep *sweep, struct ph_error *err)
+{
+    const struct ph_import_link *link = &request->link;
+    struct ph_db *db = ph_mailboxes_db(link->mailboxes);
+    bool has_alias = false;
+    PH_TRY(ph_store_imported_list(db, &link->mailbox->id, each, sweep, err));
+    for (size_t i = 0; i < sweep->others.count; i++) {
+        struct other *other = &sweep->others.items[i];
+        const struct ph_import_link alias = {link->mailboxes, link->mailbox, other->origin};
+        PH_TRY(ph_import_is_alias(link, other->origin, &other->is_alias, err));
+        other->is_alias |= request->accepts_aliases && other->at_source > 0;
+        PH_TRY(other->is_alias && !request->is_dry ? set_note(&alias, ALIAS_NOTE, link->origin >> 32, err)
+                                                   : PH_OK);
+        request->foreign += other->is_alias ? 0 : other->at_source;
+        has_alias |= other->is_alias;
+    }
+    if (!has_alias) {
+        return PH_OK;
+    }
+    sweep->gone.count = sweep->records.count = sweep->kept.count = 0;
+    return ph_store_imported_list(db, &link->mailbox->id, each, sweep, err);
+}
+
 /* The records go after their messages, so that an interrupted sweep leaves no message without its origin. */
 static int remove_messages(struct ph_import_sweep *request, struct sweep *sweep, struct ph_error *err)
 {
     const struct ph_import_link *link = &request->link;
     PH_TRY(request->keys == NULL ? PH_OK : read_keys(sweep, request->keys, err));
-    PH_TRY(ph_store_imported_list(ph_mailboxes_db(link->mailboxes), &link->mailbox->id, each, sweep, err));
+    PH_TRY(read_records(request, sweep, err));
     PH_TRY(drop_kept(link, sweep, err));
-    request->foreign = sweep->foreign;
     PH_TRY(request->is_dry || sweep->records.count == 0 ? PH_OK : set_note(link, STAMP_NOTE, 0, err));
     for (size_t at = 0; at < sweep->gone.count; at += CHUNK) {
         const size_t count = sweep->gone.count - at < CHUNK ? sweep->gone.count - at : CHUNK;
@@ -476,6 +547,7 @@ int ph_import_sweep(struct ph_import_sweep *request, struct ph_error *err)
         result = remove_mailbox(request, err);
     }
     free(sweep.keys);
+    ph_array_fini(&sweep.others);
     ph_array_fini(&sweep.gone);
     ph_array_fini(&sweep.records);
     ph_array_fini(&sweep.kept);

@@ -10,6 +10,9 @@
  * Three more notes detect a folder that was restored from a backup: the highest UIDNEXT and HIGHESTMODSEQ that any import saw, and the
  * UIDNEXT of the last sweep. A folder that has gone back stays marked until it is swept, because new mail raises its counters again.
  *
+ * Keys do not depend on the source's host name or path. If the source has a message that was imported from another origin, that origin
+ * is probably the same folder. Once it is accepted as an alias, sweeps cover its messages too, until it is imported from again.
+ *
  * Threads: any. Blocking: yes.
  */
 #ifndef PH_TASK_IMPORT_SWEEP_H
@@ -36,9 +39,15 @@ int ph_import_note_counters(const struct ph_import_link *link, struct ph_source_
                             struct ph_error *err) PH_MUST_USE;
 /* Notes that the folder has gone back if it had passed UID, that of a new message, at the last sweep. */
 int ph_import_note_new_uid(const struct ph_import_link *link, uint64_t uid, struct ph_error *err) PH_MUST_USE;
-/* Tests whether the folder was imported into the mailbox while that had the name NAME. */
-int ph_import_was_named(const struct ph_import_link *link, struct ph_bytes name, bool *out_was_named,
+/* Notes the hash of the NAME under which the mailbox is imported, and reads it. This note survives a rename. */
+int64_t ph_import_name_hash(struct ph_bytes name);
+int ph_import_note_name(const struct ph_import_link *link, struct ph_bytes name,
                         struct ph_error *err) PH_MUST_USE;
+int ph_import_read_name(const struct ph_import_link *link, int64_t *out_hash,
+                        struct ph_error *err) PH_MUST_USE;
+/* Tests whether ORIGIN is an accepted alias of the folder. */
+int ph_import_is_alias(const struct ph_import_link *link, int64_t origin, bool *out_is_alias,
+                       struct ph_error *err) PH_MUST_USE;
 /* Notes that the folder was imported by another kind of source before (import_relink.h), and tests for that note. */
 int ph_import_note_switch(const struct ph_import_link *link, struct ph_error *err) PH_MUST_USE;
 int ph_import_has_switched(const struct ph_import_link *link, bool *out_has_switched,
@@ -66,8 +75,9 @@ struct ph_import_sweep {
     bool is_whole;
     bool is_gone;
     bool is_dry;
+    bool accepts_aliases;
     uint64_t removed;
-    uint64_t foreign;
+    uint64_t foreign; /* messages of the source whose origin is not an accepted alias */
     bool has_deleted_mailbox;
     bool has_gone_back; /* only with is_dry: any other sweep accepts the folder as it is */
 };

@@ -63,7 +63,8 @@ struct ph_source_folder {
     struct ph_bytes use;    /* its special-use attribute, such as "Sent"; may be empty */
     bool ignores_deletions; /* it has an origin, but a missing message is no reason to delete one here */
     struct ph_source_counters counters;
-    bool is_export; /* a Maildir folder of which `posthouse export` wrote every message */
+    bool is_export;  /* a Maildir folder of which `posthouse export` wrote every message */
+    bool lacks_uids; /* a Maildir folder in which no file has a UID */
 };
 
 struct ph_source_message {

@@ -232,6 +232,16 @@ static bool is_export(const struct ph_maildir_scan *scan)
     return true;
 }
 
+static bool lacks_uids(const struct ph_maildir_scan *scan)
+{
+    for (size_t i = 0; i < scan->count; i++) {
+        if (scan->files[i].uid != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static int next_folder(struct ph_source *source, struct ph_source_folder *out_folder, struct ph_error *err)
 {
     (void)err;
@@ -250,6 +260,7 @@ static int next_folder(struct ph_source *source, struct ph_source_folder *out_fo
                 .origin = ph_tree_origin(source, "maildir folder", path),
                 .counters = {.uid_next = maildir->scan.uid_next},
                 .is_export = is_export(&maildir->scan),
+                .lacks_uids = lacks_uids(&maildir->scan),
             };
             return 1;
         }

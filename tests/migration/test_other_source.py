@@ -9,7 +9,7 @@ import pytest
 
 from conftest import USER
 from shadow import message, ok
-from test_shadow import both_kinds, change, shadow_fixture  # noqa: F401
+from test_shadow import both_kinds, change, refusal, shadow_fixture  # noqa: F401
 
 
 def switch(shadow):
@@ -127,20 +127,55 @@ def test_files_that_got_other_names_and_times(shadow):
 @both_kinds
 def test_a_mailbox_that_was_renamed_here_is_not_imported_again(shadow):
     with shadow.there() as there:
+        wanted = {"Job": there.add("Work", 2)}
+    shadow.run()
+    for new_name, words in (("Job", []), ("Older", ["--delete", "--verify"])):
+        with shadow.here() as here:
+            here.rename("Work", new_name)
+        wanted.setdefault(new_name, wanted.get("Work"))
+        with shadow.there() as there:
+            wanted["Work"] = there.add("Work")
+            there.state()
+        assert [shadow.store.imports(*dry, *words, *shadow.source)["total"]["imported"] for dry in (["--dry-run"], [], [])] == [1, 1, 0]
+        assert {name: mail for name, mail in shadow.contents().items() if name != "INBOX"} == wanted
+    assert shadow.store.imports("--mailbox", "Old", *shadow.source)["total"]["imported"] == 7
+
+
+def change_name(shadow):
+    """Makes the source known by its other host name or path."""
+    if shadow.source[0] != USER:
+        shadow.source = shadow.through(shadow.server.ports["imap"], "localhost" if "127.0.0.1" in shadow.source[-1] else "127.0.0.1")
+        return
+    maildir = shadow.server.maildir(USER)
+    moved = maildir.resolve().rename(maildir.with_name(f"moved{len(list(maildir.parent.iterdir()))}"))
+    maildir.unlink(missing_ok=True)
+    maildir.symlink_to(moved)
+
+
+@both_kinds
+def test_delete_under_another_name_of_the_source(shadow):
+    with shadow.there() as there:
         there.add("Work", 2)
     shadow.run()
-    with shadow.here() as here:
-        here.rename("Work", "Job")
+    for _ in range(2):
+        with shadow.there() as there:
+            there.add("INBOX")
+            there.move("INBOX", "1", "Work")
+        change_name(shadow)
+        for words in (["--dry-run"], ["--dry-run"], []):
+            assert "another host name, login name or path" in refusal(shadow.run(*words, code=65))
+            assert shadow.run("--force", "--dry-run")["total"]["removed"] == 1
+        assert shadow.run("--force")["total"]["removed"] == 1
+        shadow.assert_equal()
     with shadow.there() as there:
-        there.add("Work")
-        there.state()
-    before = shadow.state()
-    code, report = shadow.store.code("import", *shadow.source)
-    assert code == 65 and 'its mailbox was renamed to "Job"' in report and shadow.state() == before
-    with shadow.here() as here:
-        here.rename("Job", "Work")
-    assert shadow.store.imports(*shadow.source)["total"]["imported"] == 1
-    assert shadow.store.imports("--mailbox", "Old", *shadow.source)["total"]["imported"] == 6
+        there.move("Work", "1", "Work")
+    shadow.run()
+    shadow.assert_equal()
+    with shadow.there() as there:
+        there.expunge("INBOX")
+        there.delete("Work")
+    assert shadow.run()["total"]["removed"] == 7
+    shadow.assert_equal()
 
 
 def test_an_export_restores_deleted_mail_and_does_not_replace_the_source(shadow, tmp_path):
@@ -164,7 +199,7 @@ def test_random_changes_and_switches(shadow, seed, rounds):
                 change(there, rng)
         shadow.run()
         shadow.assert_equal()
-        switch(shadow)
+        rng.choice((switch, switch, switch if shadow.source[0] == USER else change_name))(shadow)
         total = shadow.run("--force")["total"]
         assert (total["imported"], total["removed"]) == (0, 0)
     shadow.assert_equal()
@@ -236,3 +271,45 @@ def test_a_second_conversion_to_eml_files(store, tmp_path):
             (tmp_path / f"{at}.eml").write_bytes(converted(number, salt + at))
             os.utime(tmp_path / f"{at}.eml", (salt, salt))
         assert imported(store, tmp_path) == wanted
+
+
+@pytest.mark.parametrize("path, words", [("tree/Old", []), ("archive.mbox", ["--mailbox", "Old"])])
+def test_files_after_their_mailbox_was_renamed(store, tmp_path, path, words):
+    store.add()
+    store.start()
+    messages = [message(), message()]
+    source = tmp_path / path.split("/")[0]
+    write_mbox(tmp_path / path, messages)
+    assert imported(store, *words, source) == 2
+    with store.imap() as client:
+        ok(client.rename("Old", "Kept"))
+    write_mbox(tmp_path / path, [*messages, messages[0], message()])
+    assert [imported(store, *words, source) for _ in range(2)] == [2, 0]
+
+
+def write_maildir(path, messages):
+    shutil.rmtree(path, ignore_errors=True)
+    (path / "cur").mkdir(parents=True)
+    for name, text in messages.items():
+        (path / "cur" / name).write_bytes(text)
+        os.utime(path / "cur" / name, (1_500_000_000, 1_500_000_000))
+    return path
+
+
+@pytest.mark.parametrize("words", [[], ["--delete"]])
+def test_renamed_files_of_a_maildir_without_uids(store, tmp_path, words):
+    store.add()
+    one, twin = message(), message()
+    assert imported(store, *words, write_maildir(tmp_path / "m", {"1": one, "2": twin, "3": twin})) == 3
+    write_maildir(tmp_path / "m", {"0": twin, "2": twin, "4": one, "5": twin})
+    totals = [store.imports(USER, *words, tmp_path / "m")["total"] for _ in range(2)]
+    assert [(total["imported"], total["removed"]) for total in totals] == [(1, 0), (0, 0)]
+
+
+def test_a_former_path_of_the_source_that_is_used_for_other_mail(store, tmp_path):
+    store.add()
+    messages = {"1": message()}
+    imported(store, write_maildir(tmp_path / "incoming", messages))
+    imported(store, "--delete", "--force", write_maildir(tmp_path / "home", messages))
+    assert imported(store, write_maildir(tmp_path / "incoming", {"2": message()})) == 1
+    assert "another host name" in refusal(store.imports(USER, "--delete", tmp_path / "home", code=65))

@@ -2,6 +2,7 @@
 """Mail moves between a live Dovecot and Posthouse by IMAP, both ways: while both serve, with little to do at the end."""
 
 import json
+import random
 import signal
 import subprocess
 import time
@@ -278,6 +279,66 @@ def test_out_to_a_live_server_and_nothing_twice(far, store):
     assert [(one["exported"], one["present"], one["flagged"]) for one in second["mailboxes"]] == [
         (2, len(messages) + 2, 6), (0, 3, 0)]
     assert without_uids(far.dovecot.state(USER)) == mine
+
+
+def twin(text, has_id):
+    return b"Message-ID: <twin@example.net>\r\n" * has_id + b"Subject: twin\r\n\r\n%s\r\n" % text
+
+
+def append_all(client, messages, date='"02-Mar-2020 10:00:00 +0000"'):
+    for text, flags in messages:
+        assert client.append("INBOX", flags, date, text)[0] == "OK"
+
+
+@pytest.mark.parametrize("has_id", [False, True])
+def test_an_export_tells_twins_apart_by_their_content(far, store, has_id):
+    store.add()
+    store.start()
+    with store.imap() as client:
+        append_all(client, [(twin(b"one", has_id), "(\\Seen)"), (twin(b"two", has_id), "(\\Deleted)"), (twin(b"two", has_id), None)])
+        mine = sorted(without_uids(state_of(client))["INBOX"], key=repr)
+    with far.dovecot.imap(USER) as client:
+        append_all(client, [(twin(b"two", has_id), None)])
+    counts = [run_export(store, far, *words)["mailboxes"][0] for words in (["--dry-run"], [], [])]
+    assert [(one["exported"], one["present"]) for one in counts] == [(2, 1), (2, 1), (0, 3)]
+    assert sorted(without_uids(far.dovecot.state(USER))["INBOX"], key=repr) == mine
+
+
+def test_an_export_does_not_take_another_message_of_the_same_size_for_its_own(far, store):
+    store.add()
+    store.start()
+    with store.imap() as mine, far.dovecot.imap(USER) as theirs:
+        append_all(mine, [(twin(b"one", False), None)])
+        append_all(theirs, [(twin(b"two", False), None)])
+    assert [run_export(store, far)["mailboxes"][0]["exported"] for _ in range(2)] == [1, 0]
+
+
+def test_an_export_recognizes_what_dovecot_has_changed(far, store, tmp_path):
+    """Dovecot replaces a date in the future, drops a carriage return and sends 0x80 for a NUL."""
+    store.add()
+    (tmp_path / "odd.eml").write_bytes(twin(b"a\r\r\nb\0", False))
+    store.imports(USER, tmp_path / "odd.eml")
+    store.start()
+    with store.imap() as client:
+        append_all(client, [(twin(b"late", has_id), None) for has_id in (False, True)], '"01-Jan-2100 00:00:00 +0000"')
+    assert [run_export(store, far)["mailboxes"][0]["exported"] for _ in range(2)] == [3, 0]
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.extended) for seed in (2, 3, 4))])
+def test_random_twins_are_exported_once(far, store, seed):
+    rng = random.Random(seed)
+    store.add()
+    store.start()
+    with store.imap() as mine, far.dovecot.imap(USER) as theirs:
+        for _ in range(3):
+            for _ in range(8):
+                one = [(twin(rng.choice((b"a", b"b", b"cc")), rng.random() < 0.5), None)]
+                date = f'"0{rng.randint(1, 2)}-Mar-2020 10:00:00 +0000"'
+                for client in rng.choice(([mine], [mine, theirs])):
+                    append_all(client, one, date)
+            run_export(store, far)
+            ours, there = (sorted(one[3] for one in state["INBOX"][2]) for state in (state_of(mine), far.dovecot.state(USER)))
+            assert ours == there
 
 
 @pytest.mark.parametrize("has_logged_in", [False, True])

@@ -153,8 +153,7 @@ def test_another_source_and_another_parent_delete_nothing(shadow):
     del before["Copy/Work"]
     assert shadow.contents() == before
     other_name = shadow.through(shadow.server.ports["imap"], "localhost")
-    assert b"INBOX: --delete does not apply to 3 of the messages" in shadow.store.cli("import", "--delete", *other_name).stderr
-    assert shadow.run(source=other_name)["total"]["removed"] == 0
+    assert "another host name" in refusal(shadow.run(source=other_name, code=65))
     assert shadow.contents() == before
 
 
@@ -166,7 +165,7 @@ def test_a_folder_that_an_earlier_release_imported(shadow):
     shadow.run()
     shadow.store.stop()
     with contextlib.closing(sqlite3.connect(next(shadow.store.directory.rglob("posthouse.db")))) as database, database:
-        assert database.execute("DELETE FROM imported WHERE coalesce(origin, 0) = 0").rowcount == 15
+        assert database.execute("DELETE FROM imported WHERE coalesce(origin, 0) = 0").rowcount == 17
     with shadow.there() as there:
         there.rename("Old", "New")
         there.delete("Again")

@@ -3,6 +3,7 @@
 
 #include "base/local.h"
 #include "base/mem.h"
+#include "migrate/import_sweep.h"
 
 json_t *ph_account_import_counts(const struct ph_import_counts *counts)
 {
@@ -35,23 +36,20 @@ static void add_counters(json_t *arguments, const struct ph_import_folder *folde
     json_object_set_new(arguments, "source_modseq", json_integer((json_int_t)folder->counters.modseq));
 }
 
-/* Returns the mailboxes that may have had FOLDER's name, unless the mailbox of that name is known to come from the source. */
-static json_t *maybe_renamed(const struct ph_import_folder *folder)
+/* Names the mailboxes that had FOLDER's name in an earlier import. */
+static void add_renamed(json_t *arguments, const struct ph_import_folder *folder)
 {
-    json_t *names = json_array();
-    for (size_t i = 0;
-         folder->mailboxes != NULL && folder->uid_validity != 0 && i < folder->mailboxes->all.count; i++) {
+    json_auto_t *names = json_array();
+    const int64_t wanted = ph_import_name_hash(folder->mailbox);
+    for (size_t i = 0; folder->mailboxes != NULL && i < folder->mailboxes->all.count; i++) {
         const struct ph_import_mailbox *one = &folder->mailboxes->all.items[i];
-        const bool has_name = ph_bytes_eq(ph_bytes_str(one->name), folder->mailbox);
-        if (has_name && one->origin != 0) {
-            json_array_clear(names);
-            break;
-        }
-        if (!has_name && one->origin == 0 && one->adopted == folder->uid_validity) {
+        if (one->imported_as == wanted && !ph_bytes_eq(ph_bytes_str(one->name), folder->mailbox)) {
             json_array_append_new(names, json_string(one->name));
         }
     }
-    return names;
+    if (json_array_size(names) > 0) {
+        json_object_set(arguments, "renamed", names);
+    }
 }
 
 static int begin(void *ctx, const struct ph_import_folder *folder, struct ph_import_begun *out_begun,
@@ -77,7 +75,6 @@ static int begin(void *ctx, const struct ph_import_folder *folder, struct ph_imp
         json_object_set_new(arguments, "source", json_integer(folder->source));
         json_object_set_new(arguments, "delete", json_boolean(folder->takes_deletions));
         json_object_set_new(arguments, "may_be_export", json_boolean(folder->may_be_export));
-        json_object_set_new(arguments, "renamed", maybe_renamed(folder));
         json_object_set_new(arguments, "switch", json_boolean(folder->is_forced));
         add_counters(arguments, folder);
     }
@@ -143,6 +140,8 @@ static int send_batch(const struct ph_account_import *import, const char *operat
                   "dry_run", import->is_dry, "verify", import->wants_verify, "copies", import->adds_copies);
     if (import->is_after_export) {
         json_object_set_new(arguments, "after_export", json_true());
+    } else {
+        add_renamed(arguments, folder);
     }
     struct ph_import_candidates *candidates = folder->candidates;
     const size_t offered = candidates == NULL ? 0 : candidates->offered.count;
@@ -224,6 +223,7 @@ static int sweep(void *ctx, struct ph_import_deletion *deletion, struct ph_spool
         (json_int_t)folder->source, "stamp", (json_int_t)deletion->stamp, "empty", keys == NULL, "whole",
         deletion->is_whole, "gone", deletion->is_gone, "dry_run", import->is_dry || deletion->only_counts);
     add_counters(arguments, folder);
+    json_object_set_new(arguments, "switch", json_boolean(folder->is_forced));
     int code = ask(import, "import sweep", arguments, keys, &result, err);
     deletion->has_gone_back = json_is_true(json_object_get(result, "gone_back"));
     deletion->removed = number_of(result, "removed");
@@ -246,7 +246,7 @@ static int add_mailbox(void *ctx, json_t *item, struct ph_error *err)
                                           (int64_t)number_of(item, "stamp"),
                                           json_is_true(json_object_get(item, "keeps_uids")),
                                           json_is_true(json_object_get(item, "subscribed")),
-                                          (uint32_t)number_of(item, "adopted")};
+                                          (int64_t)number_of(item, "imported_as")};
     ph_array_push(&mailboxes->all, one);
     return PH_OK;
 }

@@ -62,7 +62,7 @@ int ph_remote_select(struct ph_remote *remote, struct ph_bytes name, bool is_rea
 
 /* ---- Listing ---- */
 
-uint64_t ph_remote_message_name(struct ph_bytes message_id, int64_t date_ms, uint64_t octets)
+uint64_t ph_remote_message_name(struct ph_bytes message_id)
 {
     /* A field may have been folded anew on its way. */
     uint64_t hash = UINT64_C(14695981039346656037);
@@ -74,9 +74,7 @@ uint64_t ph_remote_message_name(struct ph_bytes message_id, int64_t date_ms, uin
             is_empty = false;
         }
     }
-    hash = (hash ^ (uint64_t)ph_date_seconds(date_ms)) * UINT64_C(1099511628211);
-    hash = (hash ^ (is_empty ? octets : 0)) * UINT64_C(1099511628211);
-    return hash ^ hash >> 31;
+    return is_empty ? 0 : hash;
 }
 
 static uint64_t name_of(const struct ph_remote_fetched *fetched)
@@ -84,7 +82,7 @@ static uint64_t name_of(const struct ph_remote_fetched *fetched)
     struct ph_bytes fields = fetched->fields;
     struct ph_header_field first = {0};
     (void)ph_header_next(&fields, &first);
-    return ph_remote_message_name(first.value, fetched->date_ms, fetched->size);
+    return ph_remote_message_name(first.value);
 }
 
 /* Returns Gmail's message id, or else a hash of the size and the main header fields. */

@@ -24,8 +24,8 @@ struct ph_remote_listed {
     uint64_t name;        /* see enum ph_listing_mode */
 };
 
-/* What a message is known by whose UID says nothing: its date, and its Message-ID or else its size. */
-uint64_t ph_remote_message_name(struct ph_bytes message_id, int64_t date_ms, uint64_t octets);
+/* Returns the hash of a Message-ID, or 0 if it is empty. */
+uint64_t ph_remote_message_name(struct ph_bytes message_id);
 
 struct ph_remote_listing {
     uint32_t uid_validity; /* 0: the server has none */

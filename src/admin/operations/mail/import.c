@@ -8,18 +8,18 @@
  *         with {probe_default} also {is_default}: whether the mailbox is missing, and delivery would create it as a default
  *         with {source} it notes that the mailbox comes from that source (migrate/import_sweep.h)
  *         with {source, delete} only {is_recreated}, if the folder has a new UIDVALIDITY
- *         with {source, list_mailboxes} only items {mailbox, origin, stamp, keeps_uids, subscribed, adopted}: all mailboxes
- *         with {source, renamed: [mailbox]} it refuses the folder if it was imported into one of these under the name MAILBOX
+ *         with {source, list_mailboxes} only items {mailbox, origin, stamp, keeps_uids, subscribed, imported_as}: all mailboxes
  *         with {after_export} it first removes the folder's import records, if the UIDVALIDITY is the same (migrate/import_relink.h)
  *         with {source} it can refuse a switch between IMAP and a Maildir, unless {switch} or {may_be_export} is set -> {has_switched}
  *     import put {user, mailbox, uid_validity, origin, dry_run, verify, copies}, a batch (migrate/import_wire.h) as content
  *         -> {imported, present, ..., trouble: [{index, text}]}
  *         with {candidates: [id]} also {matched: [boolean]}
+ *         with {renamed: [mailbox]} a message also counts as imported if one of those has its record
  *         with {may_be_export} it first looks for the messages that were exported (migrate/import_existing.h)
  *         with {after_export} or {pair_uids} a message counts as imported if the mailbox has the same one under its UID
  *     import look {user, mailbox, uid_validity, dry_run}, a batch without octets
  *         -> the same, and {missing: [index]}: what is not there yet
- *     import sweep {user, mailbox, origin, source, stamp, whole, gone, dry_run}, the keys of all that the folder has, or {empty}
+ *     import sweep {user, mailbox, origin, source, stamp, whole, gone, switch, dry_run}, the keys of all that the folder has, or {empty}
  *         -> {removed, foreign, mailbox_deleted, gone_back}; it and `import begin` also take the counters {source_uid_next, source_modseq}
  *     import subscribe {user, mailbox}; with {delete} it unsubscribes
  *     import read {user, mailbox, size}, a key as content -> the message imported with that key; nothing if it has another size
@@ -113,32 +113,6 @@ static int check_names(struct ph_operation *op, const struct ph_import_into *int
     return PH_OK;
 }
 
-/* Refuses a folder whose mailbox has been renamed here, because its messages would be stored a second time. */
-static int check_renamed(struct ph_operation *op, const struct ph_import_into *into)
-{
-    const json_t *names = json_object_get(op->request->arguments, "renamed");
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const struct ph_bytes name = ph_bytes_str(json_string_value(json_array_get(names, i)));
-        struct ph_mailbox mailbox;
-        const struct ph_import_link link = {op->admin->mailboxes, &mailbox, number_or(op, "source", 0),
-                                            into->origin};
-        bool was_named = false;
-        const int result = ph_mailbox_open(op->admin->mailboxes, &administrator, into->user, name, &op->arena,
-                                           &mailbox, op->err);
-        PH_TRY(result == PH_OK ? ph_import_was_named(&link, into->mailbox, &was_named, op->err) : result);
-        if (was_named) {
-            PH_LOCAL_BUF(shown, SIZE_MAX);
-            ph_mailbox_name_format(mailbox.name, ph_mailboxes_separator(op->admin->mailboxes), &shown);
-            return ph_fail(
-                op->err, PH_EINVALID,
-                "not imported: its mailbox was renamed to \"%.100s\", so every message would be duplicated: "
-                "rename it back until the last import, or --exclude the folder",
-                ph_buf_cstr(&shown));
-        }
-    }
-    return PH_OK;
-}
-
 struct listing {
     struct ph_operation *op;
     json_t *subscribed; /* has a member for each name */
@@ -160,19 +134,12 @@ static int send_mailbox(const struct ph_mailbox *mailbox, void *ctx)
     int64_t origin = 0;
     int64_t stamp = 0;
     PH_TRY(ph_import_read_notes(&link, &origin, &stamp, op->err));
-    struct ph_import_state adopted = {0};
-    struct ph_error trouble = {0};
-    const int result =
-        origin == 0 ? ph_store_import_get(ph_mailboxes_db(link.mailboxes), &mailbox->id, &adopted, &trouble)
-                    : PH_OK;
-    if (result != PH_OK && result != PH_ENOTFOUND) {
-        *op->err = trouble;
-        return result;
-    }
+    int64_t imported_as = 0;
+    PH_TRY(ph_import_read_name(&link, &imported_as, op->err));
     return ph_op_item(op, json_pack("{s:o, s:I, s:I, s:b, s:b, s:I}", "mailbox", ph_op_string(mailbox->name),
                                     "origin", (json_int_t)origin, "stamp", (json_int_t)stamp, "keeps_uids",
                                     (uint32_t)origin == mailbox->uid_validity, "subscribed", is_subscribed,
-                                    "adopted", (json_int_t)adopted.uid_validity));
+                                    "imported_as", (json_int_t)imported_as));
 }
 
 static int list_mailboxes(struct ph_operation *op, struct ph_bytes user)
@@ -244,7 +211,6 @@ int ph_op_import_begin(struct ph_operation *op)
     if (result == PH_OK && is_set(op, "list_mailboxes")) {
         return list_mailboxes(op, into.user);
     }
-    result = result == PH_OK && !into.is_after_export ? check_renamed(op, &into) : result;
     bool is_recreated = false;
     if (result == PH_OK && into.origin != 0) {
         result = check_names(op, &into, &is_recreated);
@@ -262,8 +228,9 @@ int ph_op_import_begin(struct ph_operation *op)
         result = ph_import_note_folder(&link, into.uid_validity, op->err);
         result = result == PH_OK ? ph_import_note_counters(&link, read_counters(op), op->err) : result;
     }
-    if (result == PH_OK && is_set(op, "restores") && !into.is_dry) {
-        result = ph_import_note_restore(&link, op->err);
+    if (result == PH_OK && !into.is_dry) {
+        result = is_set(op, "restores") ? ph_import_note_restore(&link, op->err)
+                                        : ph_import_note_name(&link, into.mailbox, op->err);
     }
     const unsigned use =
         ph_use_find(ph_bytes_str(json_string_value(json_object_get(op->request->arguments, "use"))));
@@ -357,6 +324,21 @@ static int read_candidates(struct ph_operation *op, struct ph_import_into *into)
     return PH_OK;
 }
 
+static int read_renamed(struct ph_operation *op, struct ph_import_into *into)
+{
+    const json_t *names = json_object_get(op->request->arguments, "renamed");
+    struct ph_uuid *ids = ph_arena_zalloc(&op->arena, (json_array_size(names) + 1) * sizeof *ids);
+    into->renamed = ids;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        struct ph_mailbox mailbox;
+        PH_TRY(ph_mailbox_open(op->admin->mailboxes, &administrator, into->user,
+                               ph_bytes_str(json_string_value(json_array_get(names, i))), &op->arena,
+                               &mailbox, op->err));
+        ids[into->renamed_count++] = mailbox.id;
+    }
+    return PH_OK;
+}
+
 static void report_matches(struct ph_operation *op, const struct ph_import_into *into)
 {
     json_t *matched = json_array();
@@ -372,6 +354,7 @@ static int run_batch(struct ph_operation *op, bool only_looks)
     const struct ph_import_store store = {op->admin->mailboxes, op->admin->blobs};
     int result = read_into(op, &into);
     result = result == PH_OK ? read_candidates(op, &into) : result;
+    result = result == PH_OK ? read_renamed(op, &into) : result;
     if (result == PH_OK && op->request->content == NULL) {
         result = ph_fail(op->err, PH_EINVALID, "expected messages, found none");
     }
@@ -436,6 +419,7 @@ int ph_op_import_sweep(struct ph_operation *op)
         .is_whole = is_set(op, "whole"),
         .is_gone = is_set(op, "gone"),
         .is_dry = into.is_dry,
+        .accepts_aliases = is_set(op, "switch"),
     };
     if (result == PH_OK && sweep.keys == NULL && !is_set(op, "empty")) {
         result = ph_fail(op->err, PH_EINVALID, "expected keys, found none");

@@ -49,6 +49,7 @@ struct export
     uint64_t *missing;       /* UIDs, ascending */
     size_t missing_count;
     size_t missing_capacity;
+    uint64_t heads; /* of the mailbox */
     bool is_in_message;
     uint64_t expected;
     uint64_t done;
@@ -91,8 +92,9 @@ static int take_mailbox(void *ctx, json_t *item, struct ph_error *err)
     return PH_OK;
 }
 
-static void keep_missing(struct export *export, uint64_t uid)
+static void keep_missing(void *ctx, uint64_t uid)
 {
+    struct export *export = ctx;
     if (export->missing_count == export->missing_capacity) {
         export->missing_capacity = export->missing_capacity == 0 ? 64 : export->missing_capacity * 2;
         export->missing = ph_realloc(export->missing, export->missing_capacity * sizeof export->missing[0]);
@@ -110,17 +112,12 @@ static int take_head(void *ctx, json_t *item, struct ph_error *err)
         return PH_OK;
     }
     int result = ph_account_export_message(item, &message, err);
-    bool has = false;
     if (result == PH_OK) {
         const json_t *id = json_object_get(item, "message_id");
-        result = ph_remote_export_has(export->remote, &message,
-                                      ph_bytes_of(json_string_value(id), json_string_length(id)), &has, err);
+        ph_remote_export_head(export->remote, &message,
+                              ph_bytes_of(json_string_value(id), json_string_length(id)));
+        export->heads++;
     }
-    if (result == PH_OK && !has) {
-        keep_missing(export, message.uid);
-    }
-    export->done += has ? 1 : 0;
-    ph_progress_update(&export->progress, export->done, export->octets);
     return result;
 }
 
@@ -159,7 +156,7 @@ static int take_message(void *ctx, json_t *item, struct ph_error *err)
 static int take_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
 {
     struct export *export = ctx;
-    export->octets += octets.len;
+    export->octets += is_dry(export) ? 0 : octets.len;
     return export->is_in_message ? ph_remote_export_octets(export->remote, octets, err)
                                  : ph_fail(err, PH_EBUG, "received message content outside a message");
 }
@@ -193,6 +190,9 @@ static int compare(struct export *export, struct ph_error *err)
     while (result == PH_OK && has_more) {
         result = ask_messages(export, &after, NULL, &sink, &has_more, err);
     }
+    result = result == PH_OK ? ph_remote_export_compare(export->remote, keep_missing, err) : result;
+    export->done += export->heads - export->missing_count;
+    ph_progress_update(&export->progress, export->done, export->octets);
     return result;
 }
 
@@ -223,7 +223,7 @@ static int bring(struct export *export, struct ph_error *err)
 
 static void say_counts(struct export *export, const struct ph_remote_export_counts *counts)
 {
-    uint64_t brought = is_dry(export) ? export->missing_count : counts->brought;
+    uint64_t brought = counts->brought;
     json_array_append_new(export->result,
                           json_pack("{s:s, s:I, s:I, s:I, s:I}", "mailbox", export->mailbox, "exported",
                                     (json_int_t)brought, "present", (json_int_t)counts->present, "flagged",
@@ -248,6 +248,7 @@ static int export_mailbox(struct export *export, const json_t *mailbox, struct p
     export->mailbox = ph_account_export_shown_name(mailbox);
     export->stored_name = json_string_value(json_object_get(mailbox, "name"));
     export->missing_count = 0;
+    export->heads = 0;
     struct ph_error trouble = {0};
     int result = ph_remote_export_mailbox(export->remote, ph_bytes_str(export->stored_name),
                                           json_is_true(json_object_get(mailbox, "subscribed")), &trouble);
@@ -261,7 +262,7 @@ static int export_mailbox(struct export *export, const json_t *mailbox, struct p
     }
     struct ph_remote_export_counts counts = {0};
     result = compare(export, err);
-    if (result == PH_OK && !is_dry(export)) {
+    if (result == PH_OK) {
         result = bring(export, err);
     }
     if (result == PH_OK) {

@@ -138,16 +138,6 @@ static void on_folder(void *ctx, const struct ph_import_folder *folder, bool kee
 static void on_sweep(void *ctx, const struct ph_import_deletion *deletion)
 {
     struct account *account = ctx;
-    if (deletion->foreign > 0) {
-        ph_progress_clear(&account->progress);
-        char *name = shown_name(account, &deletion->folder);
-        ph_terminal_printf(stderr,
-                           "posthouse: warning: %s %s: --delete does not apply to %" PRIu64
-                           " of the messages, because they were "
-                           "imported under another host name, login name or path; use that one\n",
-                           account->user, name, deletion->foreign);
-        free(name);
-    }
     if ((deletion->removed > 0 || deletion->has_deleted_mailbox) &&
         !ph_cli_has(account->run->call, PH_CLI_JSON)) {
         ph_progress_clear(&account->progress);
