@@ -236,27 +236,10 @@ int ph_hold_add(struct ph_accounts *accounts, const struct ph_legal_hold *hold, 
     return store(accounts, hold, true, err);
 }
 
-static int release(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)
+int ph_hold_remove(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)
 {
     PH_TRY(ph_account_state_set(accounts->states, PH_ACCOUNT_HOLD_ENDED, hold->subject, PH_BYTES("1"), err));
     return store(accounts, hold, false, err);
-}
-
-/* HOLD itself goes last, so that an interrupted removal can be repeated. */
-int ph_hold_remove(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)
-{
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    for (const struct ph_legal_hold *other = ph_holds_of(accounts, PH_BYTES(""), &arena);
-         result == PH_OK && other != NULL; other = other->next) {
-        if (ph_bytes_eq(other->id, hold->id) &&
-            ph_bytes_eq(prefixed("@", other->origin, &arena), hold->subject)) {
-            result = release(accounts, other, err);
-        }
-    }
-    ph_arena_fini(&arena);
-    return result == PH_OK ? release(accounts, hold, err) : result;
 }
 
 bool ph_holds_has_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes id)

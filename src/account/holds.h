@@ -52,7 +52,7 @@ int ph_holds_check_free_everywhere(struct ph_accounts *accounts, struct ph_bytes
 /* The errors include those of ph_db_admit_holds. */
 int ph_hold_add(struct ph_accounts *accounts, const struct ph_legal_hold *hold,
                 struct ph_error *err) PH_MUST_USE;
-/* The hold of a domain also ends for the accounts that were renamed out of it. */
+/* Leaves the copies of a domain's hold, which accounts got when they were renamed out of it. */
 int ph_hold_remove(struct ph_accounts *accounts, const struct ph_legal_hold *hold,
                    struct ph_error *err) PH_MUST_USE;
 /* Gives the account that was FROM and is now TO the holds of the domain that it leaves. It can be repeated. */

@@ -190,7 +190,11 @@ static void add_recipient(struct run *run, unsigned number)
     if (result == PH_OK || result == PH_ENOTFOUND) {
         result = ph_delivery_add_queued_recipient(delivery, run->message, recipient->address, &index, &err);
     }
-    if (result == PH_OK) {
+    if (result == PH_EDENIED &&
+        (delivery->refusal == PH_REFUSAL_BLOCKED || delivery->refusal == PH_REFUSAL_POSTER)) {
+        /* The sender reads this, and the cause names a user or a group that the address leads to. */
+        result = ph_fail(&err, result, "the recipient does not accept mail from this sender");
+    } else if (result == PH_OK) {
         ph_delivery_set_recipient_dsn(delivery, index, recipient->notify, ph_bytes_str(recipient->original));
     }
     bool is_unproven = false; /* the recipient then gets a new message, with a rewritten sender */

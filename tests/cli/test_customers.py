@@ -17,9 +17,12 @@ pytestmark = pytest.mark.asan
 
 
 @pytest.fixture
-def site():
+def site(request):
+    level = getattr(request, "param", None)
     with contextlib.ExitStack() as stack:
-        yield Site(stack, protocols=("smtp", "admin"))
+        made = Site(stack, level and {"compatibility_level": level}, protocols=("smtp", "admin"))
+        made.level = level
+        yield made
 
 
 def code(site, *words):
@@ -238,6 +241,20 @@ def test_domains_that_have_left_their_customers_do_not_become_one(site):
     assert "are isolated" in site.refusal("mailbox", "grant", ann, "INBOX", bob, "lr")
 
 
+@pytest.mark.parametrize("site", [3, 4], indirect=True)
+def test_a_customer_with_one_domain_keeps_its_token_through_new_names(site):
+    customer(site, "a.example", "ann")
+    give(site, "one", "a.example")
+    owner = client(site.server, "owner", domains=["a.example"])
+    site.run("domain", "rename", "a.example", "b.example")
+    site.run("domain", "remove", "a.example", "--yes")
+    first = site.server.cli("domain", "set", "b.example", "--customer", "two" if site.level < 4 else "none")
+    assert "keeps its administrators (token owner)" in first.stderr.decode()
+    give(site, "two", "b.example")
+    assert owner.get("/domains") == ["b.example"] and site.json("domain", "show", "b.example")["customer"] == "two"
+
+
+@pytest.mark.parametrize("site", [4], indirect=True)
 def test_the_only_domain_of_a_customer_changes_hands_even_if_the_next_customer_is_new(site):
     [ann], [bob] = customer(site, "a.example", "ann"), customer(site, "b.example", "bob")
     give(site, "one", "a.example")

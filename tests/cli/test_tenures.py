@@ -7,6 +7,7 @@ import pytest
 
 from support.delegation import client
 from support.domain_rename import fields, run_all
+from support.domain_reuse import POSTMASTER
 from support.logins import DENIED, OK
 from support.process import until
 from support.site import SLOW, STRANGER, letter
@@ -108,6 +109,74 @@ def test_a_change_of_customer_lists_and_ends_its_links(at_level):
     assert [[one for one in site.inbox(user) if "@" in one] for user in (SAM, AMY, AL)] == [[SAM], [AMY], []]
     assert site.receive("info@shop.test") == (550 if level == 4 else 250)
     assert len(site.json("user", "show", SAM)["shares"]) == (0 if level == 4 else 1)
+
+
+def test_a_change_of_customer_lists_what_the_next_one_gets_from_third_parties(site):
+    run_all(site, f"""
+        mailbox grant {SAM} INBOX anyone lr
+        policy set all journal {SAM}
+        alias add {POSTMASTER} {SAM} --type forward
+        alias add partner@bank.test {SAM}
+        alias add elsewhere@bank.test {AL}
+    """)
+    always = {f"share {SAM} to anyone (INBOX)", f"policy all journal {SAM}", f"forward {POSTMASTER} to {SAM}"}
+    assert set(site.json(*GIVE.split(), "--dry-run")["other_links"]) == always
+    third = site.json("domain", "set", "shop.test", "--customer", "third")
+    assert set(third["other_links"]) == always | {f"alias partner@bank.test to {SAM}"}
+
+
+@pytest.mark.parametrize("is_given", [False, True])
+def test_the_next_customer_cannot_end_the_hold_on_an_account_of_the_former_one(site, is_given):
+    assert site.acme.status("POST", "/holds/shop.test", {"reason": "case"}) == 201
+    [hold] = site.json("hold", "list")
+    run_all(site, f"user rename {SAM} sam@acme.test --no-alias" + f"\n{GIVE}" * is_given)
+    assert (site.bank if is_given else site.acme).status("DELETE", f"/holds/shop.test/{hold['id']}") == 200
+    assert [one["name"] for one in site.json("hold", "list")] == ["sam@acme.test"] * is_given
+    if is_given:
+        assert "legal hold" in site.refusal("user", "remove", "sam@acme.test", "--yes")
+        site.run("hold", "remove", "sam@acme.test", hold["id"], "--yes")
+
+
+@pytest.mark.parametrize("way", ["held", pytest.param("scheduled", marks=pytest.mark.extended), "redirect"])
+def test_a_late_refusal_does_not_name_what_an_address_leads_to(site, way):
+    run_all(site, f"alias add sales@bank.test {BEA}\nalias add hidden@bank.test {BEN} --type group")
+    site.run("alias", "add", "team@bank.test", "hidden@bank.test")
+    recipients = ["sales@bank.test", "team@bank.test"]
+    if way == "held":
+        site.run("policy", "set", AL, "limit-per-hour", "1")
+        assert site.submit(AL, OUTSIDE, "first") == 250
+        assert [site.submit(AL, one, "late") for one in recipients] == [250, 250]
+    elif way == "scheduled":
+        assert "id" in site.send_by_jmap(AL, AL, recipients, letter("late", AL), HOLDFOR="3")
+    run_all(site, f"sender block acme.test --user {BEA}\nposter add hidden@bank.test bank.test")
+    if way == "held":
+        site.run("queue", "release", "--user", AL)
+    elif way == "redirect":
+        site.put_script(AL, 'redirect "team@bank.test";')
+        assert site.receive(AL) == 250
+    site.flush()
+    text = b" ".join(b" ".join(site.folders(AL)["INBOX"]).split()).decode()
+    assert ("may not post to this group" if way == "redirect" else "does not accept mail from this sender") in text
+    assert "team@bank.test" in text and BEA not in text and "hidden@" not in text
+
+
+def test_an_alias_or_a_group_reaches_the_postmaster_that_the_site_serves(site):
+    host = site.json("check-config")["hostname"]
+    assert warning(site, "alias", "add", "abuse@bank.test", "postmaster@bank.test") == ""
+    run_all(site, f"""
+        alias add abuse@acme.test postmaster@{host}
+        alias add team@bank.test postmaster@bank.test --type group
+        alias add team@bank.test {BEN} --type group
+    """)
+    assert site.server.cli("check", check=False).returncode == 0
+    assert "receives no mail" in warning(site, "alias", "add", BEA, "postmaster@bank.test", "--type", "forward")
+    addresses = ["abuse@acme.test", "abuse@bank.test", "team@bank.test"]
+    assert [site.receive(one, one) for one in (*addresses, BEA)] == [250] * 4
+    assert [site.inbox(user) for user in (POSTMASTER, BEN, BEA)] == [addresses, ["team@bank.test"], [BEA]]
+    assert site.submit(POSTMASTER, OUTSIDE, "as", sender="abuse@bank.test") == 550
+    site.run("alias", "add", "@bank.test", BEN)
+    assert site.receive("abuse@bank.test", "caught") == 250 and "caught" in site.inbox(BEN)
+    assert site.inbox(POSTMASTER) == addresses and site.relay.received == []
 
 
 @pytest.mark.parametrize("restore", ["--domain shop.test", "--domain shop.test --force", "--force --keep-revocations"])

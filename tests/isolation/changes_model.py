@@ -346,7 +346,7 @@ class Model:
         if domain.customer == customer:
             return
         is_joining = any(one.customer == customer for one in self.domains.values() if customer)
-        is_leaving = bool(former or (domain.customer and customer))
+        is_leaving = bool(former or (domain.customer and (customer if self.level >= 4 else is_joining)))
         if is_leaving:
             for account in self.users(name):
                 if account.rights:

@@ -29,7 +29,8 @@ FRIEND, GONE, LATE = (f"{name}@friends.example" for name in ("friend", "gone", "
 
 BEA, BEN, BO, BRUNO, INFO, TEAM, BOARD, FULL = (f"{name}@bank.test" for name in "bea ben bo bruno info team board full".split())
 QUIET, LIMITED = "quiet@bank.test", "limited@bank-fund.test"
-CLERK, HOARDER, ARCHIVE, HIDDEN_ALIAS = (f"{MARKER}-{name}@bank.test" for name in ("clerk", "hoarder", "archive", "alias"))
+CLERK, HOARDER, ARCHIVE, HIDDEN_ALIAS, HIDDEN_GROUP = (
+    f"{MARKER}-{name}@bank.test" for name in ("clerk", "hoarder", "archive", "alias", "group"))
 HOME, OLD_HOME, SLOW_HOME, ADVISER, CLIENT, VAULT = (
     f"{MARKER}-{name}@private.example" for name in ("home", "old-home", "slow-home", "adviser", "client", "vault"))
 BANK_USERS = [BEA, BEN, BO, BRUNO, QUIET, LIMITED, CLERK, HOARDER, ARCHIVE]
@@ -116,11 +117,11 @@ class TwoCustomers(Site):
         for request, body in [
             *((f"PUT /address/forwards/{user}/targets/{target}", None) for user, target in [(BEA, HOME), (BEA, BEA), (BEN, OLD_HOME)]),
             *((f"PUT /address/groups/{group}/{member}", None)
-              for group, member in [(TEAM, CLERK), (TEAM, BEA), (TEAM, ADVISER), (BOARD, QUIET)]),
+              for group, member in [(TEAM, CLERK), (TEAM, BEA), (TEAM, ADVISER), (HIDDEN_GROUP, QUIET), (BOARD, HIDDEN_GROUP)]),
             *((f"PUT /address/aliases/{user}/sources/{alias}", None)
               for alias, user in [(INFO, CLERK), (FULL, HOARDER), (HIDDEN_ALIAS, BEA)]),
             *((f"PUT /users/{user}/mailboxes/Junk", None) for user in BANK_USERS),  # or else spam that is addressed to them creates it
-            (f"PUT /policy/posters/{BOARD}/{QUIET}", None), (f"PUT /policy/send-as/{INFO}/{QUIET}", None),
+            (f"PUT /policy/posters/{HIDDEN_GROUP}/{QUIET}", None), (f"PUT /policy/send-as/{INFO}/{QUIET}", None),
             (f"PUT /policy/senders/{MARKER}.example?user={BEA}", {"action": "block"}), ("PUT /policy/retention/bank.test", {"days": "900"}),
             (f"PUT /sieve/{BRUNO}/scripts/{MARKER}?activate", f'require "copy"; redirect :copy "{SLOW_HOME}";'.encode()),
             (f"PUT /sieve/{CLERK}/scripts/{MARKER}?activate", f'require "fileinto"; fileinto "{MARKER}"; redirect "{OLD_HOME}";'.encode()),

@@ -28,6 +28,7 @@
 #include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
 #include "account/user_name.h"
+#include "base/local.h"
 #include "base/map.h"
 #include "delivery/policy/policy.h"
 
@@ -506,6 +507,25 @@ static unsigned prefetch(const struct expansion *x, const struct item *first)
     return count;
 }
 
+/* Resolves the target of a mapping. Like a catch-all, the site's postmaster does not take a forward to a missing local address. */
+static int resolve_target(struct expansion *x, struct item *item)
+{
+    const int result = resolve(x, item);
+    const bool is_missing = result == PH_ENOTFOUND && !item->is_only_forwarded_to;
+    struct ph_bytes postmaster = {0};
+    if (x->gate.find_postmaster == NULL || (!is_missing && result != PH_EDENIED)) {
+        return result;
+    }
+    const int found = x->gate.find_postmaster(x->gate.ctx, item->address, is_missing, &postmaster, x->err);
+    if (found != PH_OK) {
+        return found == PH_ENOTFOUND ? result : found;
+    }
+    PH_TRY(ph_address_canonical(postmaster, x->arena, &postmaster, x->err));
+    x->user = (struct ph_bytes){0};
+    item->is_caught = is_missing;
+    return push(x, postmaster, false, false);
+}
+
 static int follow_own_rules(struct expansion *x)
 {
     int result = resolve(x, x->first);
@@ -514,7 +534,7 @@ static int follow_own_rules(struct expansion *x)
     for (struct item *item = x->first->next; item != NULL && (result == PH_OK || result == PH_ENOTFOUND);
          item = item->next) {
         prefetched = (prefetched > 0 ? prefetched : prefetch(x, item)) - 1;
-        result = item->is_stopped ? PH_OK : resolve(x, item);
+        result = item->is_stopped ? PH_OK : resolve_target(x, item);
         if (result == PH_EDENIED) {
             result = send_on(x, false);
         } else if (result == PH_EUNAVAILABLE && ph_directory_is_ambiguity(x->err)) {

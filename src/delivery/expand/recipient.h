@@ -59,6 +59,10 @@ struct ph_expansion_gate {
     /* Reports whether the crossing from SOURCE to ADDRESS is to be an outside target instead. May be NULL. */
     bool (*is_stopped)(void *ctx, struct ph_bytes source, struct ph_bytes address);
     bool is_forward; /* the address is the target of a redirect, so no catch-all takes it */
+    /* Finds who gets the mail for a target that has no user, alias or catch-all, or is not local. PH_ENOTFOUND: ADDRESS is no
+     * postmaster address that the site serves. May be NULL. */
+    int (*find_postmaster)(void *ctx, struct ph_bytes address, bool is_local, struct ph_bytes *out_address,
+                           struct ph_error *err);
 };
 
 /* Expands ADDRESS, to any depth and width. Errors as ph_delivery_add_recipient says. A loop among aliases is passed over

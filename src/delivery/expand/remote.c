@@ -21,6 +21,29 @@ bool ph_recipient_has_source_route(struct ph_bytes address)
            ph_bytes_find(address, '!') < address.len;
 }
 
+/* Returns the address that gets the site's own mail. PH_ENOTFOUND: the site has none. */
+static int find_site_postmaster(struct ph_delivery *delivery, struct ph_bytes *out_address,
+                                struct ph_error *err)
+{
+    const char *configured = delivery->shared->options.postmaster;
+    struct ph_bytes domain = {0};
+    PH_TRY(configured == NULL ? ph_site_domain(delivery->shared, &delivery->lookup, &domain, err) : PH_OK);
+    *out_address = configured != NULL ? ph_bytes_str(configured)
+                                      : ph_address_join(PH_BYTES("postmaster"), domain, &delivery->lookup);
+    return PH_OK;
+}
+
+/* The `find_postmaster` of the delivery's struct ph_expansion_gate. */
+static int find_postmaster(void *ctx, struct ph_bytes address, bool is_local, struct ph_bytes *out_address,
+                           struct ph_error *err)
+{
+    struct ph_delivery *delivery = ctx;
+    const bool is_served = is_local ? delivery->shared->options.postmaster != NULL &&
+                                          ph_bytes_istarts(address, PH_BYTES("postmaster@"))
+                                    : ph_deliveries_is_host_postmaster(delivery->shared, address);
+    return is_served ? find_site_postmaster(delivery, out_address, err) : PH_ENOTFOUND;
+}
+
 static int expand(struct ph_delivery *delivery, struct ph_bytes address, struct ph_targets *out_targets,
                   struct ph_error *err)
 {
@@ -28,7 +51,7 @@ static int expand(struct ph_delivery *delivery, struct ph_bytes address, struct 
     PH_TRY(ph_recipient_expand_for(options->accounts, options->subaddress_separator, address,
                                    (struct ph_expansion_gate){ph_access_check_poster, ph_access_is_blocked,
                                                               delivery, ph_crossing_is_stopped,
-                                                              delivery->resolves_redirect},
+                                                              delivery->resolves_redirect, find_postmaster},
                                    &delivery->lookup, out_targets, err));
     if (out_targets->count + out_targets->outside_count > 0 || out_targets->is_discarded) {
         return PH_OK;
@@ -38,36 +61,23 @@ static int expand(struct ph_delivery *delivery, struct ph_bytes address, struct 
                    ph_arena_strdup(&delivery->lookup, out_targets->restricted));
 }
 
-static int expand_site_postmaster(struct ph_delivery *delivery, struct ph_targets *out_targets,
-                                  struct ph_error *err)
-{
-    const struct ph_deliveries_options *options = &delivery->shared->options;
-    struct ph_bytes domain = {0};
-    if (options->postmaster != NULL) {
-        return expand(delivery, ph_bytes_str(options->postmaster), out_targets, err);
-    }
-    PH_TRY(ph_site_domain(delivery->shared, &delivery->lookup, &domain, err));
-    return expand(delivery, ph_address_join(PH_BYTES("postmaster"), domain, &delivery->lookup), out_targets,
-                  err);
-}
-
 /* The configured postmaster has the bare <postmaster>, and those of domains that have none. */
 static int resolve_local(struct ph_delivery *delivery, struct ph_bytes address,
                          struct ph_targets *out_targets, struct ph_error *err)
 {
-    const char *postmaster = delivery->shared->options.postmaster;
     if (ph_bytes_ieq(address, PH_BYTES("postmaster"))) {
-        return expand_site_postmaster(delivery, out_targets, err);
+        PH_TRY(find_site_postmaster(delivery, &address, err));
+        return expand(delivery, address, out_targets, err);
     }
-    int rc = expand(delivery, address, out_targets, err);
-    if (rc == PH_EDENIED && delivery->refusal == PH_REFUSAL_NONE &&
+    const int result = expand(delivery, address, out_targets, err);
+    if (result == PH_EDENIED && delivery->refusal == PH_REFUSAL_NONE &&
         ph_deliveries_is_host_postmaster(delivery->shared, address)) {
-        return expand_site_postmaster(delivery, out_targets, err);
+        PH_TRY(find_site_postmaster(delivery, &address, err));
+        return expand(delivery, address, out_targets, err);
     }
-    if (rc == PH_ENOTFOUND && postmaster != NULL && ph_bytes_istarts(address, PH_BYTES("postmaster@"))) {
-        rc = expand(delivery, ph_bytes_str(postmaster), out_targets, err);
-    }
-    return rc;
+    return result == PH_ENOTFOUND && find_postmaster(delivery, address, true, &address, err) == PH_OK
+               ? expand(delivery, address, out_targets, err)
+               : result;
 }
 
 static struct ph_bytes domain_of(struct ph_bytes address)
@@ -252,6 +262,9 @@ int ph_delivery_resolve_for_user(struct ph_delivery *delivery, struct ph_bytes a
     delivery->resolves_redirect = is_redirect;
     const int result = ph_delivery_resolve(delivery, address, true, out_resolved, &delivery->error);
     delivery->resolves_redirect = false;
+    if (delivery->refusal == PH_REFUSAL_POSTER) { /* the cause can name a nested group of another customer */
+        return ph_fail(&delivery->error, PH_EDENIED, "the sender may not post to this group");
+    }
     if (delivery->refusal == PH_REFUSAL_SENDING_OFF ||
         (!ph_deliveries_can_send(delivery->shared) && result == PH_EDENIED &&
          delivery->refusal == PH_REFUSAL_NONE)) {

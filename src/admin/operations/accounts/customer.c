@@ -163,7 +163,7 @@ struct change {
     json_t *revoked;
     json_t *losing;
     json_t *gaining;
-    json_t *staying;  /* those of a customer's only domain, if no customer gets it */
+    json_t *staying;  /* those of a customer's only domain, if it does not change hands */
     json_t *widening; /* those of a lone domain, who get the domains of the next customer */
 };
 
@@ -214,8 +214,7 @@ static int survey(struct change *c)
     if (c->is_leaving || c->partner.len > 0) {
         PH_TRY(ph_op_list_administrators(op, c->domain, c->partner, c->is_leaving ? c->losing : c->widening));
     }
-    if (!c->is_leaving && c->name.len == 0 &&
-        ph_customer_name(op->admin->accounts, c->domain, &op->arena).len > 0) {
+    if (!c->is_leaving && ph_customer_name(op->admin->accounts, c->domain, &op->arena).len > 0) {
         PH_TRY(ph_op_list_administrators(op, c->domain, PH_BYTES(""), c->staying));
     }
     if (c->partner.len > 0) {
@@ -290,7 +289,7 @@ static void report(const struct change *c)
     ph_op_put_list(op, "revoked", "These have also lost the former customer's other domains:", c->revoked);
     ph_op_put_list(op, "links", "These still link the domain to its former customer:", c->links.kept);
     ph_op_put_list(op, "ended", "These links to the former customer end:", c->links.ended);
-    ph_op_put_list(op, "other_links", "These lead from the domain to others, and stay:", c->links.others);
+    ph_op_put_list(op, "other_links", "These link the domain to others, and stay:", c->links.others);
     if (json_array_size(c->staying) > 0) {
         ph_op_warn(op,
                    ph_arena_printf(
@@ -336,7 +335,8 @@ int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain)
     struct ph_bytes members = ph_customer_members(accounts, c.name, &op->arena);
     c.partner = ph_bytes_next_word(&members);
     c.sibling = ph_customer_other_domain(accounts, domain, &op->arena);
-    c.is_leaving = c.sibling.len > 0 || (present.len > 0 && c.name.len > 0);
+    c.is_leaving = c.sibling.len > 0 ||
+                   (present.len > 0 && (op->admin->compatibility_level >= 4 ? c.name : c.partner).len > 0);
     json_auto_t *lists = json_pack("[[], [], [], [], []]");
     c.revoked = json_array_get(lists, 0);
     c.losing = json_array_get(lists, 1);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/accounts/customer_links.h"
 
+#include "account/address.h"
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/listing.h"
@@ -51,6 +52,30 @@ static void add_former(struct ph_operation *op, const struct ph_access_item *ite
     }
 }
 
+struct inbound_search {
+    struct ph_operation *op;
+    struct ph_bytes domain;
+    struct ph_bytes members; /* the domains of the present customer */
+    struct ph_bytes next;    /* and of the next one */
+    json_t *texts;
+};
+
+/* Lists a mapping by which a third party's mail goes to the domain, and so to its next customer. */
+static int add_inbound(const struct ph_mapping *mapping, void *ctx)
+{
+    const struct inbound_search *search = ctx;
+    struct ph_arena *arena = &search->op->arena;
+    const struct ph_bytes from = ph_domain_of(mapping->source);
+    if (ph_bytes_eq(ph_domain_of(mapping->target), search->domain) &&
+        !ph_bytes_has_word(search->members, from) && !ph_bytes_has_word(search->next, from)) {
+        const struct ph_access_item item = {.kind = ph_record_kind(ph_kind_of_mapping(mapping->type)),
+                                            .of = ph_arena_strdup(arena, mapping->source),
+                                            .party = ph_arena_strdup(arena, mapping->target)};
+        add_text(search->texts, ph_op_describe_access(search->op, &item));
+    }
+    return PH_OK;
+}
+
 int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes partner,
                            struct ph_customer_links *links)
 {
@@ -75,12 +100,14 @@ int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, stru
             (item->kind->id == PH_RULE_SETTING && item->author != PH_AUTHOR_SITE &&
              !ph_bytes_has_word(next, other))) {
             add_former(op, item, links);
-        } else if (is_outbound && item->effect != 0 && (is_route || strchr(item->party, '@') != NULL) &&
-                   !ph_bytes_has_word(next, to)) {
+        } else if (item->effect != 0 && !ph_bytes_has_word(next, other) &&
+                   (is_route || item->kind->id == PH_RECORD_SHARES || strchr(item->party, '@') != NULL)) {
             add_text(links->others, ph_op_describe_access(op, item));
         }
     }
-    return PH_OK;
+    const struct ph_mapping_search inbound = {.to = ph_address_join(PH_BYTES(""), domain, &op->arena)};
+    return ph_mapping_search(op->admin->accounts, &inbound, add_inbound,
+                             &(struct inbound_search){op, domain, members, next, links->others}, op->err);
 }
 
 int ph_customer_links_revoke(struct ph_operation *op, const struct ph_customer_links *links)

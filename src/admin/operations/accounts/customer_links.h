@@ -11,7 +11,7 @@ struct ph_customer_links {
     json_t *former; /* between the domain and its customer's other domains, in both directions */
     json_t *ended;  /* those of them that the change ends */
     json_t *kept;   /* the rest of them */
-    json_t *others; /* from the domain to anything else that its next customer does not own */
+    json_t *others; /* between the domain and anything else that its next customer does not own */
     bool needs_force;
     struct ph_access_items items; /* of the customer */
     PH_ARRAY(const struct ph_access_item *) to_end;

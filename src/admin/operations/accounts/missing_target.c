@@ -6,6 +6,7 @@
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/permission.h"
 #include "base/local.h"
+#include "base/text/spelling.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/rules.h"
 
@@ -76,7 +77,12 @@ bool ph_op_find_missing_target(struct ph_operation *op, const struct ph_mapping 
     const bool may_be_caught =
         mapping->type != PH_MAPPING_FORWARD || ph_accounts_is_shared_with_james(accounts);
     *out_effect = is_missing && may_be_caught ? describe_catch_all(op, missing, planned) : "";
-    return is_missing;
+    const bool is_for_postmaster = is_missing && mapping->type != PH_MAPPING_FORWARD &&
+                                   (*out_effect)[0] == '\0' && !ph_accounts_is_shared_with_james(accounts) &&
+                                   ph_bytes_starts(missing, PH_BYTES("postmaster@")) &&
+                                   ph_bytes_str(op->admin->postmaster).len > 0 &&
+                                   !ph_address_eq(missing, ph_bytes_str(op->admin->postmaster));
+    return is_missing && !is_for_postmaster;
 }
 
 const char *ph_op_missing_target_warning(struct ph_operation *op, const struct ph_mapping *mapping,

@@ -3,6 +3,7 @@
 #include "admin/operations/policy/hold.h"
 
 #include "account/address.h"
+#include "account/domain_tenure.h"
 #include "account/unclaimed.h"
 #include "admin/account/account_data.h"
 #include "admin/account/account_items.h"
@@ -149,6 +150,22 @@ static int find_hold(struct ph_operation *op, struct ph_bytes *out_name,
                    ph_arena_strdup(&op->arena, *out_name), ph_arena_strdup(&op->arena, id), advice);
 }
 
+/* Ends the copies of the HOLD on NAME. After a change of customer, those outside the caller's domains are the former customer's. */
+static int remove_copies(struct ph_operation *op, const struct ph_legal_hold *hold, struct ph_bytes name)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    for (const struct ph_legal_hold *copy = ph_holds_of(accounts, PH_BYTES(""), &op->arena); copy != NULL;
+         copy = copy->next) {
+        if (ph_bytes_eq(copy->id, hold->id) && ph_bytes_eq(copy->origin, name) &&
+            (ph_domain_tenure_start_us(accounts, name) / 1000 <= hold->since_ms ||
+             ph_op_covers(op->request,
+                          ph_hold_name(ph_accounts_states(accounts), copy->subject, &op->arena)))) {
+            PH_TRY(ph_hold_remove(accounts, copy, op->err));
+        }
+    }
+    return PH_OK;
+}
+
 int ph_op_hold_remove(struct ph_operation *op)
 {
     const struct ph_legal_hold *hold = NULL;
@@ -157,6 +174,7 @@ int ph_op_hold_remove(struct ph_operation *op)
     if (!hold->is_delegated && ph_op_author(op->request) != PH_AUTHOR_SITE) {
         return ph_author_refuse(PH_AUTHOR_SITE, "legal hold", op->err);
     }
+    PH_TRY(remove_copies(op, hold, name)); /* first, so that an interrupted removal can be repeated */
     PH_TRY(ph_hold_remove(op->admin->accounts, hold, op->err));
     ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
     ph_op_warn(op, ph_holds_of(op->admin->accounts, name, &op->arena) == NULL
