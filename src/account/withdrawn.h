@@ -3,7 +3,8 @@
  * Remembers the grants that were removed, so that `apply` can tell a new line of its file from one that undoes a revocation.
  * Only a hash of each is stored, with the time. A grant that is added again keeps its entry, which matters only while the grant is missing.
  *
- * A grant is a kind of account/records.def and two names, as `dump` writes them. Threads: any. Blocking: the store.
+ * A grant is a kind of account/records.def and two names, as `dump` writes them.
+ * An alias without a target stands for one that was removed with its user. Threads: any. Blocking: the store.
  */
 #ifndef PH_ACCOUNT_WITHDRAWN_H
 #define PH_ACCOUNT_WITHDRAWN_H

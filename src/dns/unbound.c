@@ -61,6 +61,7 @@ struct unbound {
     struct ph_resolver_options options;
     struct ph_trust_anchor anchor;
     bool has_anchor;
+    const char *anchor_problem; /* why an anchor is wanted but missing; else NULL */
     unsigned server_count;
     int wake_fd;
     struct ph_thread thread;
@@ -150,6 +151,13 @@ static void take_answer(struct query *query, unsigned index, const struct ph_dns
         /* During a complete outage the probe fails too, which says nothing about DNSSEC. */
         fail_attempt(attempt, answer->status, answer->reason);
         return;
+    }
+    /* A problem from before a restart has no state here. An answer from the cache says nothing about a server that is down. */
+    if (!query->unbound->servers[index].is_down && !upstream->options->is_temporary) {
+        ph_problem_clear(upstream->options->log, PH_PROBLEM_NAME_SERVER, upstream->server.name);
+    }
+    if (upstream->validation == PH_VALIDATION_WORKS) {
+        ph_problem_clear(upstream->options->log, PH_PROBLEM_DNSSEC, upstream->server.name);
     }
     if (!attempt->is_validated && must_validate(query, index)) {
         attempt->state = ATTEMPT_NONE; /* validation became possible in the meantime */
@@ -283,12 +291,29 @@ static bool needs_ticks(const struct unbound *unbound)
     return is_busy && (unbound->server_count > 1 || !unbound->options.is_temporary);
 }
 
+static void report_down(const struct unbound *unbound, const struct server *server, bool is_new)
+{
+    const struct ph_log *log = unbound->options.log;
+    const char *name = server->upstream.server.name;
+    char text[PH_ADDRESS_TEXT_MAX + 96];
+    (void)snprintf(text, sizeof text, "the name server %s does not reply%s", name,
+                   unbound->server_count > 1 ? "; other servers are preferred until it does" : "");
+    ph_problem_raise(unbound->options.is_temporary ? NULL : log,
+                     &(struct ph_problem){PH_PROBLEM_NAME_SERVER, text, name});
+    if (is_new) {
+        ph_log_event(log, PH_LOG_WARNING, "name-server-down", "%s", text);
+    }
+}
+
 static void check_liveness(struct unbound *unbound, uint64_t now_ms)
 {
     for (unsigned i = 0; i < unbound->server_count; i++) {
         struct ph_upstream *upstream = &unbound->servers[i].upstream;
         if (upstream->liveness.silent_ticks > 0 || has_slow_attempt(unbound, i, now_ms)) {
             ph_liveness_tick(&upstream->liveness, &upstream->server);
+        }
+        if (unbound->servers[i].is_down) {
+            report_down(unbound, &unbound->servers[i], false);
         }
     }
 }
@@ -300,11 +325,7 @@ static void flip_liveness(struct unbound *unbound, struct server *server)
     const char *name = server->upstream.server.name;
     server->is_down = !server->is_down;
     if (server->is_down) {
-        char text[PH_ADDRESS_TEXT_MAX + 96];
-        (void)snprintf(text, sizeof text, "the name server %s does not reply%s", name,
-                       unbound->server_count > 1 ? "; other servers are preferred until it does" : "");
-        ph_problem_raise(record, &(struct ph_problem){PH_PROBLEM_NAME_SERVER, text, name});
-        ph_log_event(log, PH_LOG_WARNING, "name-server-down", "%s", text);
+        report_down(unbound, server, true);
     } else {
         ph_problem_clear(record, PH_PROBLEM_NAME_SERVER, name);
         ph_log_event(log, PH_LOG_INFO, "name-server-up", "the name server %s replies again", name);
@@ -394,6 +415,17 @@ static void run(void *ctx)
 
 /* ---- The interface ---- */
 
+/* Each lookup repeats this, because the problem ends after a quiet day, and one from before a restart returns after the start. */
+static void report_anchor(const struct unbound *unbound)
+{
+    const struct ph_problem problem = {PH_PROBLEM_DNSSEC, unbound->anchor_problem, "trust anchor"};
+    if (problem.text != NULL) {
+        ph_problem_raise(unbound->options.log, &problem);
+    } else if (unbound->has_anchor) {
+        ph_problem_clear(unbound->options.log, problem.id, problem.subject);
+    }
+}
+
 static void ask(struct ph_resolver *resolver, const struct ph_dns_question *question, ph_dns_done *done,
                 void *ctx)
 {
@@ -405,6 +437,7 @@ static void ask(struct ph_resolver *resolver, const struct ph_dns_question *ques
     query->name = ph_strdup(question->name);
     query->type = question->type;
     query->wants_validation = unbound->has_anchor && !question->skips_validation;
+    report_anchor(unbound);
     pthread_mutex_lock(&unbound->lock);
     const bool is_stopped = unbound->is_stopped;
     if (!is_stopped) {
@@ -474,7 +507,8 @@ static int prepare_validation(struct unbound *unbound, const struct ph_resolver_
     }
     const char *text = ph_arena_printf(
         arena, "mail is sent without DANE: %s; install the package dns-root-data", reason.text);
-    ph_problem_raise(options->log, &(struct ph_problem){PH_PROBLEM_DNSSEC, text, "trust anchor"});
+    unbound->anchor_problem = text;
+    report_anchor(unbound);
     ph_log_event(options->log, PH_LOG_WARNING, "dnssec-unavailable", "%s", text);
     return PH_OK;
 }

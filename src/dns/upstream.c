@@ -86,8 +86,8 @@ static void end_probe_query(struct ph_upstream *upstream, struct ub_result *resu
                  "it returns no signed proof for a name that does not exist");
         return;
     }
+    ph_problem_clear(upstream->options->log, PH_PROBLEM_DNSSEC, upstream->server.name);
     if (upstream->validation == PH_VALIDATION_UNAVAILABLE) {
-        ph_problem_clear(upstream->options->log, PH_PROBLEM_DNSSEC, upstream->server.name);
         ph_log_event(upstream->options->log, PH_LOG_INFO, "dnssec-available",
                      "DNSSEC validation works now through the name server %s", upstream->server.name);
     }
@@ -147,10 +147,6 @@ void ph_upstream_probe(struct ph_upstream *upstream)
 void ph_upstream_mark_unavailable(struct ph_upstream *upstream)
 {
     upstream->validation = PH_VALIDATION_UNAVAILABLE;
-    if (upstream->has_warned) {
-        return;
-    }
-    upstream->has_warned = true;
     const bool defers = upstream->options->dnssec == PH_DNSSEC_REQUIRE;
     char text[sizeof upstream->probe_failure + PH_ADDRESS_TEXT_MAX + 192];
     (void)snprintf(
@@ -162,5 +158,8 @@ void ph_upstream_mark_unavailable(struct ph_upstream *upstream)
     ph_problem_raise(upstream->options->log,
                      &(struct ph_problem){PH_PROBLEM_DNSSEC, text, upstream->server.name,
                                           .severity = defers ? PH_SEVERITY_WARNING : PH_SEVERITY_USUAL});
-    ph_log_event(upstream->options->log, PH_LOG_WARNING, "dnssec-unavailable", "%s", text);
+    if (!upstream->has_warned) {
+        ph_log_event(upstream->options->log, PH_LOG_WARNING, "dnssec-unavailable", "%s", text);
+    }
+    upstream->has_warned = true;
 }

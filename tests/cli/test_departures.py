@@ -9,10 +9,12 @@ import pytest
 from support import logins
 from support.domain_rename import run_all
 from support.domain_reuse import make_site
+from support.site import STRANGER, letter
 from support.tenures import warning
 
 pytestmark = pytest.mark.asan
 AL, BO, CY, BOSS, HR = (f"{name}@example.org" for name in ("al", "bo", "cy", "boss", "hr"))
+INBOX_OF_AL = "Other Users.al@example_org.INBOX"
 HOME = "home@example.net"
 SPELLINGS = [AL, "al+x@example.org", "ali@example.org", "ali+x@example.org", "al@second.test", "ali+x@third.test", "tagged@example.org"]
 
@@ -149,3 +151,71 @@ def test_a_lockdown_names_a_script_that_stays_active(site):
 def test_a_leave_names_a_journal_that_reaches_the_user_through_an_alias(site):
     site.run("policy", "set", CY, "journal", "ali@example.org")
     assert "the forward gets it too" in warning(site, "user", "leave", AL, "--forward", BOSS)
+
+
+@pytest.mark.parametrize("command", [f"user remove {AL} --yes", f"user rename {AL} al2@example.org --no-alias"], ids=["remove", "rename"])
+@pytest.mark.parametrize("target", [pytest.param(one, marks=() if "third" in one else pytest.mark.extended) for one in SPELLINGS])
+def test_scripts_and_delayed_mail_reach_no_next_holder(site, command, target):
+    site.put_script(BO, f'redirect "{target}";')
+    assert site.send(STRANGER, [target], letter("delayed", STRANGER), protocol="lmtp").startswith("250")  # quarantined
+    run_all(site, command)
+    is_removed = "remove" in command
+    heirs = [AL, "ali@example.org", "tagged@example.org"] if is_removed else [AL]
+    site.add(*heirs)
+    assert site.receive(BO, "redirected") == 250
+    [queued] = site.queue()
+    site.run("queue", "release", queued["id"])
+    site.flush()
+    assert [site.inbox(user) for user in heirs] == [[]] * len(heirs)
+    assert site.inbox(BO if is_removed else "al2@example.org") == (["redirected"] if is_removed else ["delayed", "redirected"])
+    site.put_script(BO, f'redirect "{target}";')
+    assert site.receive(BO, "confirmed") == 250
+    assert "confirmed" not in site.inbox(BO)
+
+
+def test_a_script_follows_an_alias_that_is_given_to_a_successor(site):
+    site.put_script(BO, 'redirect "ali@example.org";')
+    run_all(site, f"user remove {AL} --yes\nalias add ali@example.org {CY}")
+    assert site.receive(BO, "redirected") == 250
+    assert site.inbox(CY) == ["redirected"]
+
+
+@pytest.mark.parametrize("command", [f"user remove {AL} --yes", f"user rename {AL} al2@example.org --no-alias"], ids=["remove", "rename"])
+def test_a_deputy_files_into_a_new_inbox_but_not_into_the_next_holders(site, command):
+    script = f'require "fileinto"; fileinto "{INBOX_OF_AL}";'
+    site.run("deputy", "add", AL, BO)
+    site.put_script(BO, script)
+    assert site.receive(BO, "first") == 250
+    assert site.inbox(AL) == ["first"]
+    run_all(site, command)
+    site.add(AL)
+    site.run("deputy", "add", AL, BO)
+    assert site.receive(BO, "kept") == 250
+    site.put_script(BO, script)
+    assert site.receive(BO, "confirmed") == 250
+    assert (site.inbox(AL), site.inbox(BO)) == (["confirmed"], ["kept"])
+
+
+def test_the_rules_of_a_users_other_addresses_are_shown_and_end_or_warn(site):
+    run_all(site, f"""
+        alias add al+hr@example.org {CY}
+        alias add al+own@example.org {AL}
+        alias add ali@example.org {BOSS}
+        alias add al+hr@second.test {BO}
+        alias add alf@example.org {BO}
+        send-as grant al+x@example.org {BO}
+        send-as grant al@third.test {CY}
+        send-as grant al+hr@example.org {BOSS}
+        route add al+old@example.org smtp:old.example.net
+    """)
+    shown = sorted(tuple(one.values()) for one in site.json("user", "show", AL)["access"] if one["detail"])
+    assert shown == [("alias", BOSS, "ali@example.org"), ("alias", CY, "al+hr@example.org"),
+                     ("route", "", "al+old@example.org"), ("send-as", BO, "al+x@example.org"), ("send-as", CY, "al@third.test")]
+    assert f"alias {CY} (al+hr@example.org)" in warning(site, "user", "lockdown", AL)
+    site.run("user", "remove", AL, "--dry-run")
+    assert len(site.json("send-as", "list")) == 3
+    removed = warning(site, "user", "remove", AL, "--yes")
+    assert [one["address"] for one in site.json("send-as", "list")] == ["al+hr@example.org"]
+    added = warning(site, "user", "add", AL, "--invite")
+    for text in (removed, added):
+        assert "alias for al+hr@example.org stays" in text and "route for al+old@example.org stays" in text

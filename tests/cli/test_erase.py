@@ -381,6 +381,24 @@ def test_the_deadline_is_on_from_level_2(level, days):
 
 
 @pytest.mark.unencrypted
+def test_a_restart_does_not_postpone_the_first_deadline():
+    with Server({"erasure": {"deadline_days": 4}}) as server:
+        export = server.data_dir / "transfer/export"
+        export.parent.mkdir(exist_ok=True)
+        export.touch()
+        erase(server, code=65)
+        server.stop()
+        [(state,)] = damage.rows(server, "SELECT state FROM taskprogress WHERE name = 'erasure'")
+        started, _, complete, wanted = map(int, state.split())
+        assert complete == 0 < wanted
+        damage.change(server, f"UPDATE taskprogress SET state = '{started} 0 0 {wanted - 5 * DAY_SECONDS * 1000}' WHERE name = 'erasure'")
+        server.start()
+        with repairing(server, "erasure", "within 4 days"):
+            export.unlink()
+            erase(server)
+
+
+@pytest.mark.unencrypted
 @pytest.mark.problem("ERASURE")
 def test_health_reports_a_missed_deadline():
     def status(server):

@@ -280,6 +280,8 @@ def test_an_outage_is_temporary(slapd, serve):
         may_send_as(server, BOB, BOB)
     assert f'posthouse_ldap_server_up{{server="{slapd.url}"}} 0' in server.lines("metrics")
     assert [line for line in server.lines("health") if line.startswith("ldap") and "degraded" in line]
+    assert_reported(server, "ldap", slapd.url)
+    server.restart()
     with repairing(server, "ldap", slapd.url):
         slapd.start()
         assert login(server, BOB) == 0

@@ -17,6 +17,7 @@ from test_routing import SENT, Forwarder, expect, serving
 
 from support.dns import asking
 from support.problems import assert_reported, repairing
+from support.remedies import repairing_after_restart
 from support.process import until
 
 MISMATCH = "ab" * 32  # no peer has this key, so mail arrives only without DANE
@@ -153,6 +154,19 @@ def test_the_only_server_is_a_problem_until_it_replies(dns, forwarder, make_sink
     submit(server, ["bob@example.net"], letter())
     with repairing(server, "name-server", only.address):
         only.fault = None
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("kind, fault, mode", [("name-server", "silent", "off"), ("dnssec", "strips signatures", "auto")])
+def test_a_restart_does_not_end_the_problem_of_a_server(dns, forwarder, make_sink, make_sender, kind, fault, mode):
+    dns.publish(f"example.net. A {make_sink().host}")
+    only = forwarder(fault)
+    server = make_sender(dns=in_order(dns, only, dnssec=mode))
+    submit(server, ["bob@example.net"], letter())
+    with repairing_after_restart(server, kind, only.address):
+        only.fault, only.strips = None, False
+        server.restart()
+        submit(server, ["bob@example.net"], letter())
 
 
 @pytest.mark.parametrize("fault", ["refers", "refers to the root", "empty"])

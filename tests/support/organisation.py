@@ -329,7 +329,7 @@ class Organisation:
         if not sender or not recipient:
             return False
         subject = f"note {next(self.numbers)}"
-        self.site.schedule(sender.address, recipient.address, subject, 2, sender.password)
+        self.site.schedule(sender.address, self.spelling(recipient), subject, 2, sender.password)
         self.site.run("queue", "hold", "--state", "scheduled")  # until step_release
         held = {item["id"] for item in self.site.queue("--state", "held")} - {item[0] for item in self.delayed}
         self.delayed += [(one, subject, sender, recipient) for one in held]

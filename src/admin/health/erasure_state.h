@@ -10,6 +10,7 @@ struct ph_erasure_state {
     uint64_t started_ms;  /* of the last erasure that removed all dead data from the store itself */
     uint64_t source_ms;   /* in a backup's copy: the started_ms of the source's erasure that it repeated */
     uint64_t complete_ms; /* the start of the last erasure that reported nothing as left */
+    uint64_t wanted_ms;   /* when the first erasure became due; releases up to 0.3.0 ignore and drop it */
 };
 
 int ph_erasure_state_get(struct ph_db *db, struct ph_erasure_state *out_state,
@@ -17,9 +18,9 @@ int ph_erasure_state_get(struct ph_db *db, struct ph_erasure_state *out_state,
 int ph_erasure_state_set(struct ph_db *db, const struct ph_erasure_state *state,
                          struct ph_error *err) PH_MUST_USE;
 
-/* Reports whether there is a deadline, and half of it has passed since the last complete erasure. */
+/* Reports whether there is a deadline, and half of it has passed since the last complete erasure. Records the first such time. */
 bool ph_erasure_is_due(const struct ph_admin *admin);
-/* Reports whether all of the deadline has passed since the last complete erasure, or without one since this process started. */
+/* Reports whether all of the deadline has passed since the last complete erasure, or without one since the first was due. */
 bool ph_erasure_is_overdue(const struct ph_admin *admin);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "account/directory/directory.h"
 #include "account/domain_tenure.h"
 #include "admin/core/rights.h"
 #include "admin/problems/mail.h"
@@ -13,6 +14,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/periodic.h"
+#include "directory/ldap_client.h"
 
 enum { SOON_SECONDS = 30 }; /* so that the problems of one cause are handled together */
 
@@ -346,9 +348,31 @@ static bool has_dns_problem(const struct ph_log *log, struct ph_arena *arena)
     return count > 0;
 }
 
+static bool has_directory_problem(const json_t *items)
+{
+    size_t i = 0;
+    while (i < json_array_size(items) && strcmp(ph_json_text_or_empty(json_array_get(items, i), "kind"),
+                                                ph_problem_kinds[PH_PROBLEM_LDAP].name) != 0) {
+        i++;
+    }
+    return i < json_array_size(items);
+}
+
+/* Reports whether the directory failed before the restart. Its health check knows only the requests of this process. */
+static bool must_recheck_directory(struct ph_problem_watch *watch)
+{
+    pthread_mutex_lock(&watch->lock);
+    const bool has_failed = has_directory_problem(json_object_get(watch->earlier, "problems"));
+    pthread_mutex_unlock(&watch->lock);
+    return has_failed && ph_directory_client(watch->admin->accounts) != NULL;
+}
+
 static void check(struct ph_problem_watch *watch, bool with_site)
 {
     struct ph_error err = {0};
+    if (must_recheck_directory(watch)) {
+        (void)!ph_ldap_check_users(ph_directory_client(watch->admin->accounts), &(struct ph_error){0});
+    }
     const struct ph_admin_request request = {.operation = "attention"};
     struct ph_operation op = {.admin = watch->admin, .request = &request, .err = &err};
     ph_arena_init(&op.arena, 0);
@@ -472,6 +496,9 @@ int ph_problem_watch_new(const struct ph_problem_watch_options *options, struct 
     json_auto_t *rows = json_object();
     (void)!read_rows(watch, rows,
                      &(struct ph_error){0}); /* before the first success, which must end a restored problem */
+    if (must_recheck_directory(watch)) {
+        ph_periodic_wake_at(watch->job, ph_after_ms(0));
+    }
     *out_watch = watch;
     return ph_periodic_start(watch->job, err);
 }
@@ -495,8 +522,8 @@ void ph_problem_watch_free(struct ph_problem_watch **watch_ptr)
         json_auto_t *rows = json_object();
         (void)!read_rows(watch, rows, &(struct ph_error){0});
     }
-    if (watch->stored != NULL || survivors != NULL || watch->earlier != NULL) {
-        json_auto_t *own = own_items(watch->admin->log);
+    json_auto_t *own = own_items(watch->admin->log);
+    if (watch->stored != NULL || survivors != NULL || watch->earlier != NULL || has_directory_problem(own)) {
         (void)!store(watch, own, true, &(struct ph_error){0});
     }
     json_decref(watch->stored);

@@ -76,7 +76,14 @@ static int follow(struct ph_delivery *delivery, struct ph_bytes user, const stru
     struct ph_accounts *accounts = delivery->shared->options.accounts;
     struct ph_bytes name = {0};
     struct ph_bytes domain = {0};
-    const bool is_reused = find_reused_name(delivery, *address, &name);
+    uint64_t alias_removed_us = 0;
+    bool is_reused = find_reused_name(delivery, *address, &name);
+    if (!action->is_trusted && ph_account_state_is_used(ph_accounts_states(accounts), PH_ACCOUNT_HOLDERS)) {
+        const struct ph_bytes other = ph_recipient_follow_domain_aliases(
+            accounts, delivery->shared->options.subaddress_separator, *address, &delivery->arena);
+        is_reused = is_reused || (other.len > 0 && find_reused_name(delivery, other, &name));
+        PH_TRY(ph_delivery_find_alias_removal(delivery, *address, &alias_removed_us, &delivery->error));
+    }
     const uint64_t tenure_start_us =
         ph_domain_canonical(ph_domain_of(*address), &delivery->arena, &domain, NULL) == PH_OK
             ? ph_domain_tenure_start_us(accounts, domain)
@@ -84,7 +91,7 @@ static int follow(struct ph_delivery *delivery, struct ph_bytes user, const stru
     const uint64_t own_start_us = ph_address_changed_hands_us(accounts, user);
     const bool may_cross =
         own_start_us > 0 && !ph_domains_have_same_customer(accounts, domain, ph_domain_of(user));
-    if (action->is_trusted || (!is_reused && tenure_start_us == 0 && !may_cross)) {
+    if (action->is_trusted || (!is_reused && alias_removed_us == 0 && tenure_start_us == 0 && !may_cross)) {
         return PH_OK;
     }
     int result = ph_scripts_list(delivery->shared->options.mailboxes, &server, user, &delivery->arena, &list,
@@ -95,7 +102,8 @@ static int follow(struct ph_delivery *delivery, struct ph_bytes user, const stru
     if (result != PH_OK || script == NULL) {
         return result;
     }
-    if (is_reused && ph_delivery_follow_address(delivery, script->stored_us, &present) != PH_OK) {
+    if (alias_removed_us > script->stored_us ||
+        (is_reused && ph_delivery_follow_address(delivery, script->stored_us, &present) != PH_OK)) {
         return ph_fail(
             &delivery->error, PH_EDENIED,
             "%.100s: the user who had this address was removed; save the script again to confirm the address",
@@ -141,6 +149,19 @@ static int follow_and_check(struct ph_delivery *delivery, struct ph_bytes user,
 {
     PH_TRY(follow(delivery, user, action, address));
     return action->is_trusted ? PH_OK : check_leaver(delivery, user, *address);
+}
+
+int ph_former_check_owner(struct ph_delivery *delivery, struct ph_bytes user,
+                          const struct ph_sieve_action *action, struct ph_bytes owner)
+{
+    struct ph_bytes present = owner;
+    PH_TRY(follow(delivery, user, action, &present));
+    return ph_bytes_eq(present, owner)
+               ? PH_OK
+               : ph_fail(
+                     &delivery->error, PH_EDENIED,
+                     "%.100s: the user who had this address was renamed; save the script again to confirm the address",
+                     ph_arena_strdup(&delivery->arena, owner));
 }
 
 int ph_former_follow_action(struct ph_delivery *delivery, struct ph_bytes user,

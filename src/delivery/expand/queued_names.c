@@ -7,6 +7,8 @@
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "account/identity.h"
+#include "account/records.h"
+#include "account/withdrawn.h"
 #include "base/local.h"
 #include "delivery/delivery-private.h"
 #include "delivery/expand/recipient.h"
@@ -57,7 +59,8 @@ static int follow_name(struct ph_account_states *states, uint64_t at_us, struct 
     return ph_identity_find(states, holder.key, arena, name) ? PH_OK : PH_ENOTFOUND;
 }
 
-int ph_delivery_follow_address(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
+/* Returns PH_ECONFLICT if the address has not changed hands. */
+static int follow_spelling(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     struct ph_account_states *states = ph_accounts_states(options->accounts);
@@ -67,7 +70,7 @@ int ph_delivery_follow_address(struct ph_delivery *delivery, uint64_t at_us, str
     struct ph_bytes domain;
     if (ph_address_canonical(*address, arena, &name, NULL) != PH_OK ||
         !ph_address_split(name, &local, &domain)) {
-        return PH_OK;
+        return PH_ECONFLICT;
     }
     const size_t tag = ph_bytes_find(local, (uint8_t)options->subaddress_separator);
     const bool has_tag = tag < local.len && ph_recipient_is_missing(options->accounts, '\0', name);
@@ -80,7 +83,46 @@ int ph_delivery_follow_address(struct ph_delivery *delivery, uint64_t at_us, str
         result = follow_name(states, at_us, arena, &name);
     }
     *address = result == PH_OK ? name : *address;
+    return result;
+}
+
+int ph_delivery_follow_address(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    int result = follow_spelling(delivery, at_us, address);
+    if (result == PH_ECONFLICT &&
+        ph_account_state_is_used(ph_accounts_states(options->accounts), PH_ACCOUNT_HOLDERS)) {
+        struct ph_bytes name = ph_recipient_follow_domain_aliases(
+            options->accounts, options->subaddress_separator, *address, &delivery->arena);
+        result = name.len > 0 ? follow_spelling(delivery, at_us, &name) : result;
+        *address = result == PH_OK ? name : *address;
+    }
     return result == PH_ECONFLICT ? PH_OK : result;
+}
+
+int ph_delivery_find_alias_removal(struct ph_delivery *delivery, struct ph_bytes address, uint64_t *out_us,
+                                   struct ph_error *err)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    struct ph_arena *arena = &delivery->arena;
+    *out_us = 0;
+    if (!ph_account_state_is_used(ph_accounts_states(options->accounts), PH_ACCOUNT_HOLDERS)) {
+        return PH_OK;
+    }
+    struct ph_granted alias = {
+        PH_RECORD_ALIASES,
+        ph_recipient_follow_domain_aliases(options->accounts, options->subaddress_separator, address, arena),
+        PH_BYTES("")};
+    if (alias.subject.len == 0 && ph_address_canonical(address, arena, &alias.subject, NULL) != PH_OK) {
+        return PH_OK;
+    }
+    if (ph_recipient_is_missing(options->accounts, '\0', alias.subject)) {
+        alias.subject = ph_policy_base_address(alias.subject, options->subaddress_separator, arena);
+    }
+    /* The delivery meets any other error of the lookup again. */
+    return ph_user_check(options->accounts, alias.subject, NULL) == PH_OK
+               ? ph_withdrawn_get(options->accounts, &alias, out_us, err)
+               : PH_OK;
 }
 
 bool ph_delivery_has_parted(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address,
@@ -145,9 +187,12 @@ int ph_delivery_add_queued_recipient(struct ph_delivery *delivery, const struct 
     struct ph_bytes present = ph_bytes_str(address);
     const char *reason = NULL;
     if (ph_deliveries_check_local(delivery->shared, address, err) == PH_OK) {
+        uint64_t alias_removed_us = 0;
+        PH_TRY(ph_delivery_find_alias_removal(delivery, present, &alias_removed_us, err));
         if (follow_tenure(delivery, message->queued_us, &present) != PH_OK) {
             reason = "the domain has changed hands since the message was queued";
-        } else if (ph_delivery_follow_address(delivery, message->queued_us, &present) != PH_OK) {
+        } else if (alias_removed_us > message->queued_us ||
+                   ph_delivery_follow_address(delivery, message->queued_us, &present) != PH_OK) {
             reason = "the user who had this address was removed";
         } else if (message->origin.entry == PH_ENTRY_JOURNAL &&
                    ph_address_changed_hands_us(delivery->shared->options.accounts, present) >

@@ -691,6 +691,27 @@ static struct ph_bytes find_missing(struct ph_accounts *accounts, char separator
     return result == PH_ENOTFOUND && item->next == NULL ? item->address : PH_BYTES("");
 }
 
+struct ph_bytes ph_recipient_follow_domain_aliases(struct ph_accounts *accounts, char subaddress_separator,
+                                                   struct ph_bytes address, struct ph_arena *arena)
+{
+    struct ph_error ignored = {0};
+    struct expansion x = {.accounts = accounts,
+                          .arena = arena,
+                          .err = &ignored,
+                          .separator = subaddress_separator,
+                          .skips_catch_all = true};
+    if (ph_address_canonical(address, arena, &address, NULL) != PH_OK) {
+        return PH_BYTES("");
+    }
+    begin(&x, address);
+    struct item *item = x.first;
+    while (resolve(&x, item) == PH_OK && item->next != NULL && item->next->is_domain_alias_of_first &&
+           item->next->next == NULL) {
+        item = item->next;
+    }
+    return item == x.first ? PH_BYTES("") : item->address;
+}
+
 bool ph_recipient_is_missing(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address)
 {
     struct ph_arena arena;

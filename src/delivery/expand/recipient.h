@@ -90,5 +90,8 @@ bool ph_recipient_is_missing(struct ph_accounts *accounts, char subaddress_separ
 bool ph_recipient_is_missing_target(struct ph_accounts *accounts, char subaddress_separator,
                                     struct ph_bytes target, struct ph_arena *arena,
                                     struct ph_bytes *out_address);
+/* Returns the canonical address that ADDRESS has become after all domain aliases, whether or not that exists. Else returns nothing. */
+struct ph_bytes ph_recipient_follow_domain_aliases(struct ph_accounts *accounts, char subaddress_separator,
+                                                   struct ph_bytes address, struct ph_arena *arena);
 
 #endif

@@ -212,7 +212,11 @@ static int file_into(struct decision *d, const struct ph_sieve_action *action)
     struct ph_folder_place place;
     int result = ph_filter_find_mailbox(d->filter, action, &delivery->arena, &place, &delivery->error);
     if (result == PH_OK && !ph_bytes_eq(place.owner, d->user)) {
-        result = check_quota_of(d, place.owner, header_of(d, action));
+        result = ph_former_check_owner(delivery, d->user, action, place.owner);
+        if (result == PH_EDENIED) {
+            return fail_action(d, action, "fileinto");
+        }
+        result = result == PH_OK ? check_quota_of(d, place.owner, header_of(d, action)) : result;
     }
     if (result == PH_OK) {
         add_copy(d, &place, action)->reason =

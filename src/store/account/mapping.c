@@ -153,12 +153,40 @@ static int read_entries(struct ph_db *db, const struct ph_mapping_search *search
         const struct ph_index_range range = {PH_INDEX_TARGETS, target.domain, ph_bytes_str(prefix)};
         result = ph_store_index_read(db, &range, arena, entries, err);
     }
+    size_t count = 0;
+    for (size_t i = 0; i < entries->list.count; i++) {
+        if (search->from_prefix.len == 0 ||
+            ph_bytes_starts(entries->list.items[i].source, search->from_prefix)) {
+            entries->list.items[count++] = entries->list.items[i];
+        }
+    }
+    entries->list.count = count;
     return result == PH_OK ? ph_store_index_verify(db, check_entry, entries, err) : result;
+}
+
+struct prefix_scan {
+    struct ph_bytes prefix;
+    ph_mapping_row_each *each;
+    void *ctx;
+    bool has_ended;
+};
+
+static int take_with_prefix(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
+{
+    struct prefix_scan *scan = ctx;
+    scan->has_ended = !ph_bytes_starts(row->user, scan->prefix);
+    return scan->has_ended ? PH_ENOTFOUND : scan->each(row, arena, scan->ctx);
 }
 
 int ph_store_mapping_search(struct ph_db *db, const struct ph_mapping_search *search,
                             ph_mapping_row_each *each, void *ctx, struct ph_error *err)
 {
+    if (search->from_prefix.len > 0 && ph_db_traits(db)->is_local) { /* its rows are sorted */
+        struct prefix_scan scan = {search->from_prefix, each, ctx};
+        const int scanned = ph_store_mapping_scan(db, (struct ph_mapping_row){.user = scan.prefix},
+                                                  take_with_prefix, &scan, err);
+        return scan.has_ended ? PH_OK : scanned;
+    }
     bool has_index = false;
     int result = ph_store_index_is_complete(db, &has_index, err);
     if (!has_index) {

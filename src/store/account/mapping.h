@@ -50,6 +50,7 @@ struct ph_mapping_search {
     struct ph_bytes from_domain; /* of the source */
     struct ph_bytes to;          /* the target: an address, or "@domain" for every target in that domain */
     char subaddress_separator;   /* also finds the subaddresses of TO; NUL: none */
+    struct ph_bytes from_prefix; /* with FROM_DOMAIN: the start of the source */
 };
 /* Calls EACH for the mappings that match. Without the account index it is called for all others too, so EACH must check the row. */
 int ph_store_mapping_search(struct ph_db *db, const struct ph_mapping_search *search,

@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/accounts/access.h"
 
+#include "account/address.h"
 #include "account/deputies.h"
 #include "account/domain_settings.h"
+#include "account/listing.h"
 #include "account/mapping/groups.h"
+#include "account/mapping/references.h"
+#include "admin/account/rule_cleanup.h"
 #include "admin/core/redaction.h"
 #include "admin/core/rights.h"
 #include "admin/operations/accounts/rename_changes.h"
 #include "auth/delegated.h"
 #include "base/json.h"
 #include "base/local.h"
+#include "delivery/expand/recipient.h"
 #include "delivery/policy/policy.h"
 
 static const char *or_empty(const char *text)
@@ -60,11 +65,161 @@ static json_t *entry_of(struct ph_operation *op, const struct ph_access_item *it
                      ph_op_string(ph_bytes_str(is_hidden ? "" : or_empty(item->detail))));
 }
 
+/* ---- The user's other addresses ---- */
+
+struct other_names {
+    const struct ph_access_job *job;
+    struct ph_access_items *items;
+    struct ph_bytes tagged; /* the local part and the separator; empty without subaddresses */
+};
+
+static bool leads_only_to(const struct ph_access_job *job, struct ph_bytes address)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_targets targets;
+    return ph_recipient_expand_sender(job->admin->accounts, job->admin->subaddress_separator, address, &arena,
+                                      &targets, &(struct ph_error){0}) == PH_OK &&
+           ph_bytes_eq(targets.owner, job->user);
+}
+
+static struct ph_access_item *add_item(const struct other_names *names, int kind, struct ph_bytes address)
+{
+    struct ph_arena *arena = names->job->arena;
+    ph_array_push(&names->items->list, (struct ph_access_item){.kind = ph_record_kind(kind),
+                                                               .effect = PH_GRANTS,
+                                                               .of = ph_arena_strdup(arena, names->job->user),
+                                                               .detail = ph_arena_strdup(arena, address)});
+    return &names->items->list.items[names->items->list.count - 1];
+}
+
+static int add_other_target(const struct ph_mapping *mapping, void *ctx)
+{
+    const struct other_names *names = ctx;
+    if (mapping->type != PH_MAPPING_FORWARD && !ph_bytes_eq(mapping->target, names->job->user) &&
+        !leads_only_to(names->job, mapping->target)) {
+        add_item(names, PH_RECORD_ALIASES, mapping->source)->party =
+            ph_arena_strdup(names->job->arena, mapping->target);
+    }
+    return PH_OK;
+}
+
+static bool is_subaddress(const struct other_names *names, struct ph_bytes address)
+{
+    return names->tagged.len > 0 && ph_bytes_starts(address, names->tagged) &&
+           ph_bytes_eq(ph_domain_of(address), ph_domain_of(names->job->user));
+}
+
+static int add_subaddress_target(const struct ph_mapping *mapping, void *ctx)
+{
+    return is_subaddress(ctx, mapping->source) ? add_other_target(mapping, ctx) : PH_OK;
+}
+
+static int note_mapping(const struct ph_mapping *mapping, void *ctx)
+{
+    (void)mapping;
+    *(bool *)ctx = true;
+    return PH_OK;
+}
+
+/* The grants for an alias are among the account's own items. An item has the rule's subject and key as its places. */
+static int add_rules(const struct other_names *names, enum ph_account_state kind, struct ph_bytes local)
+{
+    const struct ph_access_job *job = names->job;
+    const struct ph_rule_job rule_job = {job->admin, job->arena, job->err};
+    for (const struct ph_rule *rule = ph_rules_of(job->admin->accounts, kind, PH_BYTES(""), job->arena);
+         rule != NULL; rule = rule->next) {
+        bool is_alias = false;
+        if (!ph_bytes_starts(rule->subject, local) || ph_bytes_eq(rule->subject, job->user) ||
+            !leads_only_to(job, rule->subject)) {
+            continue;
+        }
+        PH_TRY(kind == PH_RULE_SEND_AS
+                   ? ph_mapping_list(job->admin->accounts, rule->subject, note_mapping, &is_alias, job->err)
+                   : PH_OK);
+        if (!is_alias) {
+            struct ph_access_item *item = add_item(names, (int)kind, rule->subject);
+            item->author = rule->author;
+            item->place[0] = item->detail;
+            item->place[1] = ph_arena_strdup(job->arena, rule->key);
+            item->party = kind == PH_RULE_SEND_AS
+                              ? ph_arena_strdup(job->arena, ph_rule_name_of(&rule_job, rule->key))
+                              : NULL;
+        }
+    }
+    return PH_OK;
+}
+
+/* Adds what is stored for the user's subaddresses and names in alias domains. WITH_ALIASES adds the other targets of the user's aliases
+ * in their own domain. The detail of each item is the address. */
+static int add_other_names(const struct ph_access_job *job, bool with_aliases, struct ph_access_items *items)
+{
+    struct ph_accounts *accounts = job->admin->accounts;
+    const char separator = job->admin->subaddress_separator;
+    struct other_names names = {job, items, PH_BYTES("")};
+    struct ph_reference *alias = NULL;
+    struct ph_bytes local = {0};
+    struct ph_bytes domain = {0};
+    if (!ph_address_split(job->user, &local, &domain)) {
+        return PH_OK;
+    }
+    const char *text = ph_arena_strdup(job->arena, local);
+    if (separator != '\0') {
+        names.tagged = ph_bytes_str(ph_arena_printf(job->arena, "%s%c", text, separator));
+        const struct ph_mapping_search search = {.from_domain = domain, .from_prefix = names.tagged};
+        PH_TRY(ph_mapping_search(accounts, &search, add_subaddress_target, &names, job->err));
+    }
+    const struct ph_bytes starts[] = {ph_bytes_first(job->user, local.len + 1), names.tagged};
+    for (size_t i = 0; i < 2 && starts[i].len > 0; i++) {
+        PH_TRY(add_rules(&names, PH_RULE_SEND_AS, starts[i]));
+        PH_TRY(add_rules(&names, PH_RULE_ROUTE, starts[i]));
+    }
+    PH_TRY(with_aliases ? ph_references_find_exact(accounts, job->user, job->arena, &alias, job->err)
+                        : PH_OK);
+    for (; alias != NULL; alias = alias->next) {
+        const struct ph_bytes source = alias->mapping.source;
+        if (alias->mapping.type == PH_MAPPING_ALIAS && !ph_bytes_starts(source, PH_BYTES("@")) &&
+            ph_bytes_eq(ph_domain_of(source), domain) && !is_subaddress(&names, source)) {
+            PH_TRY(ph_mapping_list(accounts, source, add_other_target, &names, job->err));
+        }
+    }
+    return PH_OK;
+}
+
+int ph_op_review_other_names(struct ph_operation *op, struct ph_bytes user, bool is_removal, bool is_dry_run)
+{
+    enum { NAMED_MAX = 8 };
+    const struct ph_rule_job job = {op->admin, &op->arena, op->err};
+    struct ph_access_items items = {0};
+    int result =
+        add_other_names(&(struct ph_access_job){op->admin, &op->arena, op->err, user}, false, &items);
+    for (size_t i = 0; result == PH_OK && i < items.list.count; i++) {
+        const struct ph_access_item *item = &items.list.items[i];
+        const bool ends = is_removal && item->kind->id == PH_RULE_SEND_AS;
+        if (ends && !is_dry_run) {
+            const struct ph_rule rule = {ph_bytes_str(item->place[0]), ph_bytes_str(item->place[1])};
+            result = ph_rules_drop(&job, PH_RULE_SEND_AS, PH_RULE_SUBJECT, &rule);
+        }
+        if (i < NAMED_MAX) {
+            ph_op_warn(op, ph_arena_printf(&op->arena,
+                                           ends ? "the %s grant for %s ends with the user"
+                                                : "the %s for %s stays, whoever has the user's address",
+                                           noun_of(item), item->detail));
+        }
+    }
+    ph_op_warn(op, items.list.count > NAMED_MAX ? "more addresses of the user have rules" : NULL);
+    ph_array_fini(&items.list);
+    return result;
+}
+
+/* ---- The list ---- */
+
 /* Adds the entries to the array OUT. Each right to a mailbox is an item, and those are adjacent. */
-static int list_access(struct ph_operation *op, const struct ph_access_job *job, json_t *out)
+static int list_access(struct ph_operation *op, const struct ph_access_job *job, bool with_aliases,
+                       json_t *out)
 {
     struct ph_access_items items = {0};
-    const int result = ph_access_items_read(job, NULL, &items);
+    int result = ph_access_items_read(job, NULL, &items);
+    result = result == PH_OK && job->mailbox.len == 0 ? add_other_names(job, with_aliases, &items) : result;
     for (size_t i = 0; result == PH_OK && i < items.list.count; i++) {
         const struct ph_access_item *item = &items.list.items[i];
         const bool is_secret =
@@ -84,7 +239,7 @@ int ph_op_put_access(struct ph_operation *op, struct ph_bytes user, const char *
 {
     json_t *list = json_array();
     json_object_set_new(op->result, member, list);
-    PH_TRY(list_access(op, &(struct ph_access_job){op->admin, &op->arena, op->err, user}, list));
+    PH_TRY(list_access(op, &(struct ph_access_job){op->admin, &op->arena, op->err, user}, true, list));
     if (op->admin->auth != NULL && ph_auth_admits_certificate(op->admin->auth, user)) {
         json_array_append_new(
             list, json_pack("{s:s, s:s, s:s}", "kind", "client certificate", "who", "", "detail", ""));
@@ -119,7 +274,7 @@ void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_bytes use
     const bool is_shared =
         ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_SHARED, user, NULL, NULL);
     if (list_access(op, &(struct ph_access_job){op->admin, &op->arena, &cause, user, .mailbox = mailbox},
-                    list) != PH_OK) {
+                    false, list) != PH_OK) {
         ph_op_warn(op, ph_arena_printf(&op->arena, "cannot check which access remains (%s): see `user show`",
                                        cause.text));
     }

@@ -17,6 +17,10 @@ int ph_op_put_access(struct ph_operation *op, struct ph_bytes user, const char *
 /* After a revocation: warns if PARTY can still open MAILBOX of USER in another way. Either may be empty, and then stands for any. */
 void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_bytes user, struct ph_bytes party,
                                     struct ph_bytes mailbox);
+/* Warns of the aliases, routes and send-as grants for USER's subaddresses and names in alias domains, which outlive a holder of the
+ * address. IS_REMOVAL revokes the grants, except in a dry run. */
+int ph_op_review_other_names(struct ph_operation *op, struct ph_bytes user, bool is_removal,
+                             bool is_dry_run) PH_MUST_USE;
 
 /* Returns ITEM, which has a party, as one line. */
 const char *ph_op_describe_access(struct ph_operation *op, const struct ph_access_item *item);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes that an administrator may make, but probably did not intend. */
+#include "account/account_state.h"
 #include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/references.h"
+#include "admin/operations/accounts/access.h"
 #include "admin/operations/functions.h"
 #include "base/local.h"
 #include "delivery/expand/recipient.h"
@@ -25,6 +27,9 @@ const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes u
     struct ph_reference *reference = NULL;
     PH_LOCAL_BUF(text, SIZE_MAX);
     struct ph_error ignored = {0};
+    if (ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_HOLDERS, user, NULL, NULL)) {
+        (void)!ph_op_review_other_names(op, user, false, false);
+    }
     (void)!ph_references_find_exact(op->admin->accounts, user, &op->arena, &reference, &ignored);
     for (; reference != NULL; reference = reference->next) {
         ph_buf_str(&text,

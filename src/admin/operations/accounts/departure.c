@@ -6,7 +6,9 @@
 #include "account/holds.h"
 #include "account/identity.h"
 #include "account/mapping/references.h"
+#include "account/records.h"
 #include "account/user_name.h"
+#include "account/withdrawn.h"
 #include "admin/account/interrupted.h"
 #include "admin/account/journals.h"
 #include "admin/account/name_claim.h"
@@ -227,6 +229,20 @@ static int forget_empty(struct ph_operation *op, const char *list)
     return PH_OK;
 }
 
+/* A script that names such an alias must not send mail to a later user of that address (delivery/expand/former_holders.h). */
+static int note_ended_aliases(struct ph_operation *op)
+{
+    const json_t *aliases = ph_op_flag(op, "dry-run") ? NULL : json_object_get(op->result, "aliases");
+    for (size_t i = 0; i < json_array_size(aliases); i++) {
+        const struct ph_granted alias = {PH_RECORD_ALIASES, ph_op_bytes_of(json_array_get(aliases, i)),
+                                         PH_BYTES("")};
+        unsigned targets = 0;
+        PH_TRY(ph_mapping_list(op->admin->accounts, alias.subject, count_member, &targets, op->err));
+        PH_TRY(targets == 0 ? ph_withdrawn_note(op->admin->accounts, &alias, op->err) : PH_OK);
+    }
+    return PH_OK;
+}
+
 static int remove_user(struct ph_operation *op, struct ph_bytes user)
 {
     const struct ph_account_job job = ph_op_account_job(op, user);
@@ -240,6 +256,7 @@ static int remove_user(struct ph_operation *op, struct ph_bytes user)
     PH_TRY(ph_op_journal_check_caller(op, user));
     PH_TRY(check_duties(op, user));
     PH_TRY(ph_op_hold_mail(op, user, "scheduled"));
+    PH_TRY(ph_op_review_other_names(op, user, true, ph_op_flag(op, "dry-run")));
     const size_t members = json_object_size(op->result);
     PH_TRY(ph_account_remove(&job, op->result));
     if (job.is_dry_run || json_object_size(op->result) > members) {
@@ -248,6 +265,7 @@ static int remove_user(struct ph_operation *op, struct ph_bytes user)
     warn_of_entry(op, user);
     warn_of_lost_forwards(op);
     warn_of_empty_groups(op);
+    PH_TRY(note_ended_aliases(op));
     PH_TRY(forget_empty(op, "groups"));
     return forget_empty(op, "aliases");
 }

@@ -20,6 +20,7 @@
 #include "base/local.h"
 #include "base/utf8.h"
 #include "delivery/policy/retention.h"
+#include "mailbox/tree/manage.h"
 
 enum { SUBJECTS_MAX = 4096, CUSTOMER_SENDERS_MAX = 2000 };
 
@@ -379,6 +380,13 @@ int ph_op_rule_add(struct ph_operation *op)
     }
     PH_TRY(each_subject(&request, select_new));
     PH_TRY(check_room(&request));
+    if (request.type->kind == PH_RULE_DEPUTY && request.rules != NULL) {
+        /* A deputy's rights apply only to stored mailboxes, and a new user's INBOX is not stored yet. */
+        struct ph_mailbox inbox;
+        PH_TRY(ph_mailbox_open_made(op->admin->mailboxes, &(struct ph_access){.is_administrator = true},
+                                    ph_rule_name_of(&request.job, request.rules->subject), PH_BYTES("INBOX"),
+                                    &op->arena, &inbox, op->err));
+    }
     PH_TRY(store_selected(&request, false));
     if (request.rules != NULL && ph_op_author(op->request) == PH_AUTHOR_SITE) {
         ph_op_warn(op, ph_rule_exceptions(&request.job, request.type, request.rules));

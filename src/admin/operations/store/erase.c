@@ -303,7 +303,8 @@ static int record(const struct ph_erasure *erasure, uint64_t started_ms)
     struct ph_erasure_state state;
     PH_TRY(ph_erasure_state_get(op->admin->db, &state, op->err));
     state = (struct ph_erasure_state){started_ms, erasure->source_ms,
-                                      erasure->left == 0 ? started_ms : state.complete_ms};
+                                      erasure->left == 0 ? started_ms : state.complete_ms,
+                                      state.wanted_ms != 0 ? state.wanted_ms : started_ms};
     return ph_erasure_state_set(op->admin->db, &state, op->err);
 }
 
