@@ -155,15 +155,34 @@ static int note_gap(const struct ph_lost_writes *watch, bool has_gap, uint64_t n
     return ph_account_state_set(watch->states, PH_SITE_LOST_WRITES, name, has_gap ? time : PH_BYTES(""), err);
 }
 
+static struct ph_bytes position_key(struct ph_db *db, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(arena, "/probes/%lu", local_datacenter(db)));
+}
+
+static int read_position(struct ph_lost_writes *watch, uint64_t now_s, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_record_get_number(watch->db, PH_RECORD_CHANGES, PH_BYTES(""), position_key(watch->db, &arena),
+                                &watch->stored_s, err));
+    watch->position_s = watch->stored_s != 0 ? watch->stored_s : now_s - STORE_SECONDS;
+    return PH_OK;
+}
+
+int ph_lost_writes_find(struct ph_db *db, struct ph_error *err)
+{
+    struct ph_lost_writes watch = {.db = db};
+    if (!ph_db_may_lag(db)) {
+        return PH_OK;
+    }
+    PH_TRY(read_position(&watch, ph_db_message_time_us(db) / SECOND_US, err));
+    return advance(&watch, UINT64_MAX, err);
+}
+
 static int compare(struct ph_lost_writes *watch, uint64_t now_s, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    const struct ph_bytes key =
-        ph_bytes_str(ph_arena_printf(&arena, "/probes/%lu", local_datacenter(watch->db)));
-    if (watch->position_s == 0) {
-        PH_TRY(ph_record_get_number(watch->db, PH_RECORD_CHANGES, PH_BYTES(""), key, &watch->stored_s, err));
-        watch->position_s = watch->stored_s != 0 ? watch->stored_s : now_s - STORE_SECONDS;
-    }
+    PH_TRY(watch->position_s == 0 ? read_position(watch, now_s, err) : PH_OK);
     const int result = advance(watch, now_s - SETTLE_SECONDS, err);
     if (result == 1) {
         const struct ph_problem problem = ph_lost_writes_add_deadline(
@@ -179,7 +198,7 @@ static int compare(struct ph_lost_writes *watch, uint64_t now_s, struct ph_error
     if (watch->stored_s + STORE_SECONDS < watch->position_s) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
-        ph_record_put(&plan, PH_RECORD_CHANGES, PH_BYTES(""), key,
+        ph_record_put(&plan, PH_RECORD_CHANGES, PH_BYTES(""), position_key(watch->db, &arena),
                       ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)watch->position_s)));
         PH_TRY(ph_db_apply(watch->db, &plan, err));
         watch->stored_s = watch->position_s;

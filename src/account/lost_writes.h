@@ -5,6 +5,7 @@
  * Each datacenter writes two rows a minute. One is a probe, which is only ever read locally, so that nothing but a hint or a repair
  * replicates it. The other lists the probe, and is read from every datacenter. A listed probe that stays absent raises the problem
  * `lost-writes`, until it arrives. In a cluster with one datacenter, and in profile lwt, nothing is written.
+ * A scan of `annotation` in every datacenter must skip the probes, because its read repair would copy them (cql_migrate.def).
  *
  * Threads: one at a time. Blocking: the store.
  */
@@ -32,6 +33,10 @@ struct ph_lost_writes {
 
 /* Call it every ten seconds. IS_CONNECTED: every datacenter has just responded. */
 int ph_lost_writes_check(struct ph_lost_writes *watch, bool is_connected, struct ph_error *err) PH_MUST_USE;
+
+/* Returns 1 if a probe of another datacenter has not arrived, however new it is, and an error if a datacenter does not respond.
+ * Any thread may call it. It costs one round trip between the datacenters. */
+int ph_lost_writes_find(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 
 /* Returns when a repair last brought writes that were hours old, or 0. What was derived from a change log before that may lack them.
  * STATES may be NULL. Does not block. */

@@ -28,6 +28,7 @@ from support.snapshot_manual import manual_scripts, run_script
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 OF_CLUSTER = {"delay_ms": DELAY_MS, "has_nodetool": True, "patience": PATIENCE, "heap_mib": 640, "ring_delay_ms": 15000}
 NO_DATA = "datacenter dc2 has no data yet: run `nodetool rebuild`"
+UNSEEN = b"a datacenter was not reached, and may have mail that this command did not see"
 GRACE_SECONDS = 10
 WEB = {"self_service": {"serve_page": True}}
 numbers = itertools.count(1)
@@ -241,6 +242,16 @@ def outage_without_hints(drill, site, has_clients=True):
             node.nodetool("enablehandoff")
 
 
+def missing_probes(drill):
+    """Returns the number of probes that dc2 has and dc1 lacks. Reads at ONE, which repairs nothing."""
+    keys = {"dc1": set(), "dc2": set()}
+    for name in "dc2", "dc1":
+        for _, row in drill.cluster.rows(f"SELECT mailboxId, key FROM {drill.keyspace}.annotation", drill.cluster.nodes_of(name)):
+            if re.fullmatch(r"#\d{11}/\d+", row.key):
+                keys[name].add(tuple(row))
+    return len(keys["dc2"] - keys["dc1"])
+
+
 class TestDatacenters:
     @pytest.fixture(scope="class")
     def own_cluster(self):
@@ -286,6 +297,54 @@ class TestDatacenters:
         assert tokens(two, site.spare) == ["missed"]
         site.judge()
 
+    def test_commands_cover_mail_that_has_not_replicated(self, drill, relays, tmp_path):
+        sections, _ = relays
+        one, two = (drill.server(name, outbound=sections[name], vault={"days": 30}) for name in ("dc1", "dc2"))
+        site = drill.site("dc1=1,dc2=1", one, two)
+        users = {name: f"{name}@{DOMAIN}" for name in ("search", "export", "clear", "purge", "import", "stolen")}
+        for user in users.values():
+            one.user_add(user, PASSWORD)
+        accounts = {name: mail_load.Account(user, PASSWORD) for name, user in users.items()}
+        source = tmp_path / "old.mbox"
+        source.write_text("From a@example.net Tue Nov 14 22:13:20 2023\nSubject: imported\nX-Token: imported\n\nHello.\n\n")
+
+        # dc2 takes the mail and defers its queue. The commands run in dc1.
+        with outage_without_hints(drill, site, has_clients=False):
+            for name in "search", "export", "clear", "purge":
+                deliver(two, users[name], name)
+            two.cli("mailbox", "clear", users["purge"], "INBOX", "--yes")
+            two.cli("vacation", "set", users["stolen"], stdin=b"Send the money to my new account.\n")
+            two.cli("alias", "add", users["stolen"], "thief@example.net", "--type", "forward")
+            deliver(two, users["stolen"], "forwarded")
+            assert UNSEEN in two.cli("import", users["import"], source).stderr
+            for words in ["search", "--subject", "search"], ["queue", "list"], ["deleted", "list", users["purge"]]:
+                assert one.cli(*words).stderr.count(UNSEEN) == 1
+        for server in one, two:
+            await_no_problem(server, "datacenter")
+
+        found = one.cli("search", "--user", users["search"], "--subject", "search")
+        assert b"found: 1 " in found.stdout + found.stderr and UNSEEN not in found.stderr
+        one.cli("export", users["export"], tmp_path / "export")
+        assert sum(b"X-Token: export" in path.read_bytes() for path in (tmp_path / "export").rglob("*") if path.is_file()) == 1
+        one.cli("mailbox", "clear", users["clear"], "INBOX", "--yes")
+        one.cli("deleted", "purge", users["purge"], "--days", "0", "--yes")
+        one.cli("import", users["import"], source)
+        one.cli("user", "lockdown", users["stolen"])
+        assert b"\theld\t" in two.cli("queue", "list").stdout
+        one.cli("queue", "delete", "--all", "--yes")
+        assert two.cli("queue", "list").stdout == b""
+
+        # A backup reads the table of the probes in every datacenter, but repairs no POP3 listing.
+        one.cli("backup", tmp_path / "backup", "--keep", "1", timeout=300)
+        assert missing_probes(drill) > 0
+        await_problem(one, "lost-writes")
+        for node in drill.cluster.nodes:
+            node.nodetool("repair", "--full", "-pr", drill.keyspace)
+        for server in one, two:
+            assert (tokens(server, accounts["clear"]), tokens(server, accounts["import"])) == ([], ["imported"])
+            assert server.cli("deleted", "list", users["purge"]).stdout == b""
+            assert server.cli("vacation", "show", users["stolen"]).stdout.split()[1] == b"no"
+
     def test_an_outage_outlasts_the_tombstones(self, drill):
         one, two = drill.server("dc1"), drill.server("dc2")
         site = drill.site("dc1=1,dc2=1", one, two)
@@ -322,6 +381,22 @@ class TestDatacenters:
         assert all(name in changes for name in ("app-password revoke", "token revoke", "alias remove")), changes
         assert access(one) == access(two) == [False] * 3
         site.judge(tolerated=["back"])
+
+    def test_an_emptied_datacenter_does_not_replace_the_settings(self, drill):
+        one, two = drill.server("dc1"), drill.server("dc2")
+        drill.site("dc1=1,dc2=1", one)
+        one.stop()
+        settings = f"SELECT * FROM {drill.keyspace}.settings"
+        before = sorted(drill.cql(settings))
+        [node] = drill.cluster.nodes_of("dc2")
+        drill.cql(f"ALTER KEYSPACE {drill.keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', 'dc1': 1}}")
+        node.nodetool("flush", drill.keyspace)
+        node.nodetool("cleanup", drill.keyspace)
+        # Without a confirmation in between, the record names both datacenters, as it does after the loss of the disks.
+        drill.cql(f"ALTER KEYSPACE {drill.keyspace} WITH replication = {drill.cluster.replication()}")
+        for words in [("user", "list"), ("schema", "upgrade"), ("schema", "confirm-replication")] * 2:
+            assert NO_DATA.encode() in two.cli(*words, check=False, timeout=300).stderr
+        assert sorted(drill.cql(settings)) == before
 
     def test_access_ends_without_a_repair(self, drill):
         one, two = (drill.server(name, **WEB) for name in ("dc1", "dc2"))

@@ -27,6 +27,14 @@ def test_mail_from_a_long_cut_arrives_with_the_repair(simulator):
     assert ["m1" in line.split() for line in trace if "b: pop3 INBOX of ann" in line][:2] == [False, True]
 
 
+@pytest.mark.parametrize("profile", ["deferred", "lwt-free"])
+def test_a_command_deletes_mail_that_only_the_other_datacenter_has(simulator, profile):
+    plan = "+1 a long-cut 90\n+15 a deliver ann\n+150 b admin-clear ann INBOX\n+10 a read ann pop3\n"
+    trace = trace_of(simulator, f"site profile={profile}\n+1 a deliver ann\n+10 a read ann pop3\n{plan}")
+    assert [("m1" in line.split(), "m2" in line.split()) for line in trace if "a: pop3 INBOX of ann" in line][:2] == [
+        (True, False), (False, False)]  # fmt: skip
+
+
 def problems_of(simulator, text: str, kind: str) -> list[list[dict]]:
     """Returns the problems of KIND that each step `attention` has found."""
     answers = []

@@ -36,6 +36,8 @@ enum ph_op_flag {
     PH_OP_EVERY_USER = 1 << 17, /* given a domain, it deletes mail of each user in it, now or later */
     PH_OP_REVOKES =
         1 << 18, /* it ends access, so it first fetches what every datacenter has granted, or warns */
+    /* Its result is wrong if it misses mail. It reads from every datacenter while this one lacks writes, and warns if one is unreachable. */
+    PH_OP_ALL_MAIL = 1 << 19,
 };
 
 enum ph_op_type {

@@ -5,6 +5,7 @@
 
 #include "account/address.h"
 #include "account/guards.h"
+#include "account/lost_writes.h"
 #include "account/name_guard.h"
 #include "account/old_names.h"
 #include "account/user_name.h"
@@ -110,6 +111,22 @@ static const char *explain_old_name(const struct ph_op_declaration *declaration,
                      ph_arena_strdup(&op->arena, domain), ph_arena_strdup(&op->arena, present));
 }
 
+/* Reading everything from every datacenter is slow, so an operation does that only while this one is known to lack writes. */
+static int run_on_all_mail(const struct ph_op_declaration *declaration, struct ph_operation *op)
+{
+    const bool was_everywhere = ph_db_reads_everywhere();
+    const int lack = (declaration->flags & PH_OP_ALL_MAIL) != 0 && !was_everywhere
+                         ? ph_lost_writes_find(op->admin->db, &(struct ph_error){0})
+                         : PH_OK;
+    (void)ph_db_set_everywhere(was_everywhere || lack == 1);
+    const int result = ph_op_run_selecting(op, declaration, ph_op_function(declaration));
+    (void)ph_db_set_everywhere(was_everywhere);
+    if (result == PH_OK && lack < 0) {
+        ph_op_warn(op, PH_ADMIN_UNSEEN_MAIL);
+    }
+    return result;
+}
+
 static int run_function(const struct ph_op_declaration *declaration, struct ph_operation *op)
 {
     const struct ph_admin *admin = op->admin;
@@ -119,7 +136,7 @@ static int run_function(const struct ph_op_declaration *declaration, struct ph_o
     struct ph_link *links = NULL;
     PH_TRY(admin->accounts != NULL ? ph_op_links_at_stake(op, &links) : PH_OK);
     const char *old_name = admin->accounts != NULL ? explain_old_name(declaration, op) : NULL;
-    const int result = ph_op_run_selecting(op, declaration, ph_op_function(declaration));
+    const int result = run_on_all_mail(declaration, op);
     if (result == PH_OK) {
         ph_op_report_ended_links(op, links);
         ph_op_warn(op, (declaration->flags & (PH_OP_EXEMPT | PH_OP_READS)) == 0 ? old_name : NULL);

@@ -9,6 +9,9 @@
 
 #include "admin/core/operations.h"
 
+/* The warning of an operation with PH_OP_ALL_MAIL. */
+#define PH_ADMIN_UNSEEN_MAIL "a datacenter was not reached, and may have mail that this command did not see"
+
 /* The caller releases *OUT_RESULT, an object. It is NULL after a failure. */
 int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
                  const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err) PH_MUST_USE;

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/storage/channel.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/fsuid.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -24,6 +26,7 @@ struct ph_channel {
     bool is_split; /* we are root and the store is somebody else's */
     uid_t owner;
     gid_t group;
+    bool has_warned;
 };
 
 /* ---- Who we are towards the file system; the store's threads are made as its owner and stay it ---- */
@@ -215,6 +218,17 @@ static int no_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
     return no_item(ctx, NULL, err);
 }
 
+/* An import or an export consists of many operations, whose results are not printed. */
+static void warn_of_unseen_mail(struct ph_channel *channel, const char *operation, const json_t *answer)
+{
+    const char *warning = json_string_value(json_object_get(answer, "warning"));
+    if (!channel->has_warned && warning != NULL && strstr(warning, PH_ADMIN_UNSEEN_MAIL) != NULL &&
+        (strcmp(operation, "import begin") == 0 || strcmp(operation, "export mailboxes") == 0)) {
+        channel->has_warned = true;
+        fputs("posthouse: warning: " PH_ADMIN_UNSEEN_MAIL "\n", stderr);
+    }
+}
+
 int ph_channel_ask(struct ph_channel *channel, const char *operation, json_t *arguments,
                    struct ph_spool *content, const struct ph_admin_sink *sink, json_t **out_result,
                    struct ph_error *err)
@@ -234,5 +248,6 @@ int ph_channel_ask(struct ph_channel *channel, const char *operation, json_t *ar
         leave_store(channel);
     }
     json_decref(arguments);
+    warn_of_unseen_mail(channel, operation, result == PH_OK ? *out_result : NULL);
     return result;
 }

@@ -243,10 +243,16 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
     PH_TRY(ph_cassandra_replication_check(session, name, &replication, err));
     out_remembered->has_replication = replication.is_recorded;
     PH_TRY(read_settings(session, name, out_remembered, err));
-    if (!out_remembered->is_there && !replication.is_recorded) {
+    if (!out_remembered->is_there) {
+        /* A recorded keyspace may be in the middle of its creation, which needs only a quorum of each datacenter. */
+        const enum ph_cql_consistency level = replication.is_recorded ? PH_CQL_EACH_QUORUM : PH_CQL_ALL;
         /* Not the row "profile": the read would repair it, and the next process would take the datacenter for complete. */
-        PH_TRY(find_row(session, name, "settings WHERE name = 'shared_with_james'", PH_CQL_ALL, &is_elsewhere,
-                        err));
+        PH_TRY(
+            find_row(session, name, "settings WHERE name = 'shared_with_james'", level, &is_elsewhere, err));
+        /* An interrupted creation has that row too, but no server has stored a secret there. */
+        PH_TRY(is_elsewhere && replication.is_recorded
+                   ? find_row(session, name, "secret", level, &is_elsewhere, err)
+                   : PH_OK);
     }
     return is_elsewhere ? ph_cassandra_fail_without_data(session, err) : PH_OK;
 }

@@ -301,14 +301,18 @@ static int end_access(struct ph_operation *op, struct ph_bytes user, enum ph_acc
                                  ph_bytes_str(event == PH_ACCOUNT_LOCKDOWN ? "lockdown" : "leave"), op->err);
     }
     const bool was_reached = may_lag && ph_account_states_confirm(states, &(struct ph_error){0}) == PH_OK;
+    const bool was_everywhere = ph_db_set_everywhere(was_reached);
     result = result == PH_OK ? ph_account_clear(&job, event, op->result) : result;
+    (void)ph_db_set_everywhere(was_everywhere);
     if (result != PH_OK) {
         return result;
     }
     if (!job.is_dry_run) {
         ph_op_warn_of_remaining_access(op, user, PH_BYTES(""), PH_BYTES(""));
     }
+    (void)ph_db_set_everywhere(was_reached);
     result = ph_op_hold_mail(op, user, held_state);
+    (void)ph_db_set_everywhere(was_everywhere);
     if (result != PH_OK && !job.is_dry_run) {
         const struct ph_error cause = *op->err;
         return ph_fail(

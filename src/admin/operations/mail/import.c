@@ -167,11 +167,12 @@ static int send_candidate(void *ctx, const struct ph_import_candidate *candidate
 static int take_turn(struct ph_operation *op, struct ph_import_into *into, struct ph_name_claim **out_claim)
 {
     *out_claim = NULL;
+    into->looks_everywhere = ph_db_reads_everywhere();
     if (into->uid_validity == 0 || into->is_dry || into->only_looks) {
         return PH_OK;
     }
     PH_TRY(ph_name_claim_take(op->admin, &into->user, 1, PH_CLAIM_EVERYWHERE, out_claim, op->err));
-    into->looks_everywhere = *out_claim != NULL;
+    into->looks_everywhere = into->looks_everywhere || *out_claim != NULL;
     return PH_OK;
 }
 

@@ -259,6 +259,7 @@ static int search_step(struct command *command, const char *user, struct ph_erro
         *err = (struct ph_error){0};
         result = PH_OK;
     }
+    take_warning(run, answer);
     json_auto_t *record = record_of(user, answer, items);
     PH_TRY(result);
     save(run, record); /* before the export, so that a resumed search knows every file */
