@@ -229,6 +229,21 @@ def test_dane_and_tls_policies(dns, authority, make_postfix, make_sink, make_sen
 
 
 @pytest.mark.asan
+@pytest.mark.parametrize("names", [["mx.example.org"], ["www.example.org", "mx.example.org"], ["www.example.org", "*.example.org"],
+                                   ["*.example.org", "mx.example.org"], ["www.example.org", "imap.example.org"]], ids=" ".join)
+def test_a_sender_accepts_the_tlsa_record_that_we_print(dns, authority, make_server, make_sender, names):
+    host = new_address()
+    files = [authority.issue(f"file{i}", [f"DNS:{name}"]) for i, name in enumerate(names)]
+    receiver = make_server(settings={"tls": {"certificates": [{"certificate": str(pem), "key": str(key)} for pem, key in files]}},
+                           listeners=[{"protocol": "smtp", "address": f"{host}:25", "tls": "starttls"}])
+    receiver.domain_add("partner.test")
+    receiver.user_add("bob@partner.test", "correct-horse-battery")
+    [record] = re.findall(r"TLSA 3 1 1 \w+", receiver.cli("dns", "partner.test").stdout.decode())
+    dns.publish(f"partner.test. MX 10 mx.example.org.\nmx.example.org. A {host}\n_25._tcp.mx.example.org. {record}")
+    sender = make_sender(dns=dns, hostname="out.example.org")
+    assert expect(sender, {"partner.test": SENT})["partner.test"]["tls"].endswith("dane")
+
+
 def test_mta_sts(dns, authority, make_postfix, make_sender):
     postfix, web = make_postfix(tls=authority.issue("good.mx.test", ["DNS:good.mx.test"])), new_address()
     policies = {

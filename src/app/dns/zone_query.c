@@ -3,6 +3,7 @@
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/x509v3.h>
 
 #include "admin/operations/run.h"
 #include "app/config/client_setup.h"
@@ -51,15 +52,21 @@ int ph_zone_read_domains_of(struct ph_admin *admin, const char *name, json_t **o
     return read_items(admin, "domain describe", "domain", name, out_domains, err);
 }
 
-static bool file_digest(const char *path, char out_hex[PH_X509_DIGEST_TEXT])
+static X509 *read_certificate(const char *path)
 {
-    out_hex[0] = '\0';
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        return false;
+        return NULL;
     }
     X509 *certificate = PEM_read_X509(file, NULL, NULL, NULL);
     (void)fclose(file);
+    ERR_clear_error();
+    return certificate;
+}
+
+static bool file_digest(const char *path, char out_hex[PH_X509_DIGEST_TEXT])
+{
+    X509 *certificate = read_certificate(path);
     const bool is_done = certificate != NULL && ph_x509_public_digest(X509_get0_pubkey(certificate), out_hex);
     X509_free(certificate);
     if (!is_done) {
@@ -69,12 +76,28 @@ static bool file_digest(const char *path, char out_hex[PH_X509_DIGEST_TEXT])
     return is_done;
 }
 
+/* Returns the index of the certificate that a DANE sender gets: it names the MX host by SNI (RFC 7672 section 8.1). An unreadable
+ * file may be that one, so it ends the search. */
+static unsigned find_served(const struct ph_config_tls *tls, const char *hostname)
+{
+    for (unsigned i = 0; i < tls->certificates_count; i++) {
+        X509 *certificate = read_certificate(tls->certificates[i].certificate);
+        const bool is_served = certificate == NULL || X509_check_host(certificate, hostname, 0, 0, NULL) == 1;
+        X509_free(certificate);
+        if (is_served) {
+            return i;
+        }
+    }
+    return 0;
+}
+
 bool ph_zone_configured_digest(const struct ph_config *config, char out_hex[PH_ZONE_DIGESTS_TEXT])
 {
     const struct ph_config_tls *tls = &config->root->tls;
+    const unsigned served = find_served(tls, config->root->hostname);
     out_hex[0] = '\0';
-    if (tls->certificates_count > 0 && file_digest(tls->certificates[0].certificate, out_hex)) {
-        (void)file_digest(tls->certificates[0].alt_certificate, out_hex + PH_ZONE_DIGEST_LEN);
+    if (tls->certificates_count > 0 && file_digest(tls->certificates[served].certificate, out_hex)) {
+        (void)file_digest(tls->certificates[served].alt_certificate, out_hex + PH_ZONE_DIGEST_LEN);
     }
     return out_hex[0] != '\0';
 }

@@ -28,7 +28,7 @@ int ph_zone_query_init(struct ph_zone_query *query, const char *operation, const
                        json_t **out_items, struct ph_error *err) PH_MUST_USE;
 void ph_zone_query_fini(struct ph_zone_query *query);
 
-/* Like ph_zone_key_digest_of, from the first of tls.certificates. */
+/* Like ph_zone_key_digest_of, from tls.certificates. */
 bool ph_zone_configured_digest(const struct ph_config *config, char out_hex[PH_ZONE_DIGESTS_TEXT]);
 /* Likewise from the ITEMS of "certificate list", which may be NULL. */
 bool ph_zone_listed_digest(const struct ph_config *config, const json_t *items,
