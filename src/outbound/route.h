@@ -74,5 +74,8 @@ typedef void ph_route_done(void *ctx, struct ph_route *route, const struct ph_qu
  * DONE is called once, on any thread, possibly before this returns. Lookups of one domain are shared and cached. */
 void ph_router_find(struct ph_router *router, const char *sender, const char *domain, struct ph_bytes hop,
                     ph_route_done *done, void *ctx);
+/* Returns a hash of the settings that ph_router_find would use now. Limits and passwords are left out. */
+uint32_t ph_router_hash_settings(struct ph_router *router, const char *sender, const char *domain,
+                                 struct ph_bytes hop);
 
 #endif

@@ -3,11 +3,13 @@
 
 import base64
 import json
+import threading
 
+import pytest
 from incoming import receive
-from routed import STRICT_SANDBOX, address, send_to_each, verdicts
+from routed import STRICT_SANDBOX, address, outcomes, send_to_each, verdict, verdicts
 from scripted_milter import Milter, packet
-from sending import USER, submit
+from sending import PASSWORD, USER, inbox, submit
 
 from support.process import until
 from support.queue_admin import queued, wait_deferred
@@ -50,6 +52,40 @@ def test_a_reload_applies_relays_credentials_and_policies(make_sender, make_peer
     assert [len(peer.messages) for peer in (first, second, partner)] == [1, 2, 1]
     assert logins(second) == [b"\0me\0old", b"\0me\0new"]
     assert not server.events("needs-restart")
+
+
+@pytest.mark.parametrize("change", ["policy", "relay", "route", "tls", "next hop", "moved in", "other domain"])
+def test_a_change_applies_to_mail_that_waits_for_a_connection(make_sender, make_peer, change):
+    """Both recipients are routed together. The second waits until the first one's transaction ends, after the change."""
+    may_reply = threading.Event()
+    old, new = make_peer(DOT=lambda *_: may_reply.wait(60) and "250 ok"), make_peer()
+    server = make_sender(relay=old.address, outbound={"transaction_recipients": 1, "relay_connections": 1})
+    domain = "example.org" if change == "moved in" else "example.net"
+    if change == "moved in":
+        server.cli("route", "add", "@example.org", "default")
+    submit(server, [f"first@{domain}", f"second@{domain}"])
+    until(lambda: old.sent("DATA"))
+    keys = {
+        "policy": {"tls_policies": [{"domain": domain, "policy": "encrypt"}]},
+        "relay": {"relay_host": new.address},
+        "route": {"routes": [relay(domain, new)]},
+        "tls": {"relay_tls": "starttls"},
+        "other domain": {"tls_policies": [{"domain": "example.com", "policy": "encrypt"}], "routes": [relay("example.com", new)]},
+    }
+    if change == "next hop":
+        server.cli("route", "add", "@example.net", f"smtp:{new.address}")
+    elif change == "moved in":
+        server.user_add("second@example.org", PASSWORD)
+        server.cli("route", "remove", "@example.org")
+    else:
+        assert reload(server, **keys[change]) is None
+    may_reply.set()
+    second = outcomes(server, [f"second@{domain}"])[f"second@{domain}"]
+    assert (verdict(second) == "deferred 4.7.4") == (change in ("policy", "tls"))
+    assert len(old.messages) == (2 if change == "other domain" else 1)
+    assert len(new.messages) == (change in ("relay", "route", "next hop"))
+    if change == "moved in":
+        assert len(until(lambda: inbox(server, "second@example.org"))) == 1
 
 
 def test_a_refused_reload_keeps_the_routes(make_sender, make_peer, tmp_path):

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "outbound/route/router-private.h"
@@ -187,6 +188,30 @@ void ph_router_find(struct ph_router *router, const char *sender, const char *do
     } else if (lookup != NULL) {
         ph_route_find_direct(lookup);
     }
+}
+
+uint32_t ph_router_hash_settings(struct ph_router *router, const char *sender, const char *domain,
+                                 struct ph_bytes hop)
+{
+    struct ph_route_lookup wanted = {0};
+    if (!parse_destination(domain, &wanted) ||
+        (hop.len > 0 && ph_hop_parse(hop, &wanted.hop, NULL) != PH_OK)) {
+        return 0;
+    }
+    struct ph_route_choice *choice = &wanted.choice;
+    const struct ph_relay *relay = &choice->relay;
+    ph_route_table_choose(router->options.table, sender, wanted.domain, &wanted.hop, choice);
+    PH_LOCAL_BUF(text, SIZE_MAX);
+    ph_buf_printf(&text, "%d %d %d %d %d %d %s:%u <%s> %s %s\n", choice->has_relay, choice->has_policy,
+                  (int)choice->policy_level, (int)relay->tls_level, relay->is_implicit_tls,
+                  relay->is_unsigned, relay->endpoint.host, relay->endpoint.port, relay->null_sender,
+                  relay->token_url, relay->credentials.user);
+    ph_buf_bytes(&text, hop);
+    if (relay->tls != NULL) {
+        ph_buf_append(&text, relay->tls->digest, sizeof relay->tls->digest);
+    }
+    ph_relay_fini(&choice->relay);
+    return ph_hash_keyed(&router->hash_key, ph_buf_view(&text));
 }
 
 /* ---- Life cycle ---- */

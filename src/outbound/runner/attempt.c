@@ -52,6 +52,24 @@ static struct target target_of(const struct ph_attempt *attempt, unsigned recipi
                            hop.len == 0 ? "" : ph_arena_strdup(arena, hop)};
 }
 
+static uint32_t hash_settings(const struct ph_attempt *attempt, const struct target *target)
+{
+    return ph_router_hash_settings(attempt->runner->options.router, ph_queue_route_sender(attempt->message),
+                                   target->domain, ph_bytes_str(target->hop));
+}
+
+bool ph_batch_has_outdated_route(const struct ph_batch *batch)
+{
+    PH_LOCAL_ARENA(arena);
+    for (size_t i = 0; i < batch->recipients.count; i++) {
+        const struct target target = target_of(batch->attempt, batch->recipients.items[i], &arena);
+        if (hash_settings(batch->attempt, &target) != batch->attempt->recipients[target.recipient].settings) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int compare_lookups(const struct target *one, const struct target *other)
 {
     const int order = strcasecmp(one->domain, other->domain);
@@ -103,7 +121,9 @@ static void find_routes(struct ph_attempt *attempt, const unsigned *recipients, 
     for (size_t at = 0; at < count;) {
         const struct target *first = &targets[at];
         struct ph_batch *batch = ph_batch_new(attempt);
+        const uint32_t settings = hash_settings(attempt, first);
         do {
+            attempt->recipients[targets[at].recipient].settings = settings;
             ph_array_push(&batch->recipients, targets[at++].recipient);
         } while (at < count && compare_lookups(first, &targets[at]) == 0);
         if (ph_recipient_is_paused(attempt, first->recipient)) {

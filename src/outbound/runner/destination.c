@@ -219,7 +219,8 @@ static void send_on_idle_connections(struct ph_destination *destination, uint64_
         if (ph_batch_defer_paused(batch)) {
             continue;
         }
-        if (ph_queue_may_send(destination->runner->options.queue, batch->attempt->item)) {
+        if (!ph_batch_has_outdated_route(batch) &&
+            ph_queue_may_send(destination->runner->options.queue, batch->attempt->item)) {
             ph_limiter_use_turn(destination, now_us);
             ph_outgoing_send(destination, batch);
         } else {

@@ -63,6 +63,7 @@ struct ph_runner {
 
 struct ph_attempt_recipient {
     uint32_t last_reply; /* a hash of the reply before this attempt */
+    uint32_t settings;   /* a hash of the settings that chose its route */
     bool was_refused;    /* that reply had a permanent code */
     bool has_failed;     /* permanently, but it stays pending in the queue until the DSN is stored */
 };
@@ -74,9 +75,10 @@ struct ph_attempt {
     struct ph_job job;
     atomic_size_t parts; /* batches, and one for the code that creates them */
     bool is_fresh;
-    bool is_forced;        /* it overrides the backoff of a destination */
-    bool is_last;          /* recipients that stay pending expire */
-    bool is_skipped;       /* a batch was not tried: the message is held or deleted, or the server stops */
+    bool is_forced; /* it overrides the backoff of a destination */
+    bool is_last;   /* recipients that stay pending expire */
+    bool
+        is_skipped; /* a batch was not tried: the message is held or deleted, its route changed, or the server stops */
     bool is_routing;       /* ph_router_find is still being called */
     bool has_warned;       /* the delay warning is stored */
     struct ph_list routed; /* batches whose lookup ended while is_routing */
@@ -159,6 +161,8 @@ void ph_attempt_begin(struct ph_runner *runner, struct ph_queue_item *item);
 unsigned *ph_attempt_list_pending(const struct ph_attempt *attempt, size_t *out_count);
 /* Looks up the routes of the given recipients, and releases the part that ph_attempt_begin holds. */
 void ph_attempt_route(struct ph_attempt *attempt, const unsigned *recipients, size_t count);
+/* Reports whether a reload or a stored route has changed how a recipient of BATCH is sent since its lookup. */
+bool ph_batch_has_outdated_route(const struct ph_batch *batch);
 /* Releases one part. The last one ends the attempt. */
 void ph_attempt_release(struct ph_attempt *attempt);
 bool ph_attempt_is_tracked(const struct ph_attempt *attempt);
