@@ -345,6 +345,17 @@ def test_an_interrupted_rename_of_a_user_is_repeated(make):
     assert site.run("user", "list").split() == [BOB]
 
 
+def test_a_full_account_stays_a_problem_during_its_rename(make):
+    site = make()
+    site.run("quota", "set", ANN, "--bytes", "1")
+    with pytest.raises(smtplib.SMTPRecipientsRefused, match="452"), site.smtp() as client:
+        client.sendmail(STRANGER, [ANN], letter("small", STRANGER, ""))
+    with failing(site.server, "DELETE ON user"):
+        site.server.restart()
+        site.refusal("user", "rename", ANN, BOB)
+        assert len(problems(site.server, "account-full")) == 1
+
+
 @pytest.mark.problem("DOMAIN_RENAME")
 def test_an_interrupted_rename_of_a_domain_is_repeated(make):
     site = make()

@@ -37,6 +37,12 @@ static bool fits_total(const struct ph_admin *admin, const struct ph_problem *pr
            quota.usage.octets + problem->bytes <= quota.max[PH_QUOTA_OCTETS];
 }
 
+static bool is_being_renamed(const struct ph_admin *admin, const struct ph_problem *problem)
+{
+    return ph_account_state_get(ph_accounts_states(admin->accounts), PH_ACCOUNT_MOVING_TO,
+                                ph_bytes_str(problem->subject), NULL, NULL);
+}
+
 /* A renamed account is still full. A removed one refuses no more mail. */
 static bool has_room(const struct ph_admin *admin, const struct ph_problem *problem)
 {
@@ -68,8 +74,10 @@ void ph_survey_room(struct ph_survey *survey)
         const bool is_covered =
             survey->is_of_site || json_object_get(survey->domains, problem->domain) != NULL;
         const bool is_of_one = strcmp(problem->subject, "*") != 0;
+        /* During a rename, the old name has no quota. One can begin or end while the room is checked. */
         if ((problem->id == PH_PROBLEM_ACCOUNT_FULL || problem->id == PH_PROBLEM_QUEUE_SHARE) && is_covered &&
-            is_of_one && has_room(admin, problem)) {
+            is_of_one && !is_being_renamed(admin, problem) && has_room(admin, problem) &&
+            !is_being_renamed(admin, problem)) {
             ph_problem_clear(admin->log, problem->id, problem->subject);
         }
     }
