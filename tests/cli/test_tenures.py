@@ -125,6 +125,22 @@ def test_a_change_of_customer_lists_what_the_next_one_gets_from_third_parties(si
     assert set(third["other_links"]) == always | {f"alias partner@bank.test to {SAM}"}
 
 
+@pytest.mark.parametrize("settings, address", [({"smtp": {"postmaster": SAM}}, SAM),
+                                               ({"smtp": {}, "hostname": "mx.shop.test"}, "postmaster@shop.test")])
+def test_a_change_of_customer_lists_the_sites_own_postmaster(settings, address):
+    with contextlib.ExitStack() as stack:
+        site = make_site(stack, **settings)
+        assert site.json("domain", "set", "acme.test", "--customer", "bank", "--dry-run")["other_links"] == []
+        assert site.json(*GIVE.split())["other_links"] == [f"the site's postmaster {address}"]
+
+
+def test_apply_prints_each_link_of_a_change_of_customer_once_on_its_own_line(site, tmp_path):
+    run_all(site, f"domain add other.test\nalias add @other.test @shop.test\nalias add @example.org {SAM}")
+    (tmp_path / "site.yaml").write_text("domains: {shop.test: {customer: bank}}")
+    lines = [line.split("site.yaml:1: warning: ")[1] for line in warning(site, "apply", str(tmp_path / "site.yaml")).splitlines()]
+    assert sorted(one for one in lines if "alias" in one) == [f"  alias @example.org to {SAM}", "  alias @other.test to @shop.test"]
+
+
 @pytest.mark.parametrize("is_given", [False, True])
 def test_the_next_customer_cannot_end_the_hold_on_an_account_of_the_former_one(site, is_given):
     assert site.acme.status("POST", "/holds/shop.test", {"reason": "case"}) == 201
@@ -165,13 +181,13 @@ def test_an_alias_or_a_group_reaches_the_postmaster_that_the_site_serves(site):
     assert warning(site, "alias", "add", "abuse@bank.test", "postmaster@bank.test") == ""
     run_all(site, f"""
         alias add abuse@acme.test postmaster@{host}
-        alias add team@bank.test postmaster@bank.test --type group
+        alias add team@bank.test postmaster+team@bank.test --type group
         alias add team@bank.test {BEN} --type group
     """)
     assert site.server.cli("check", check=False).returncode == 0
     assert "receives no mail" in warning(site, "alias", "add", BEA, "postmaster@bank.test", "--type", "forward")
-    addresses = ["abuse@acme.test", "abuse@bank.test", "team@bank.test"]
-    assert [site.receive(one, one) for one in (*addresses, BEA)] == [250] * 4
+    addresses = ["Postmaster+tag@bank.test", "abuse@acme.test", "abuse@bank.test", "team@bank.test"]
+    assert [site.receive(one, one) for one in (*addresses, BEA, "postmasters@bank.test")] == [250] * 5 + [550]
     assert [site.inbox(user) for user in (POSTMASTER, BEN, BEA)] == [addresses, ["team@bank.test"], [BEA]]
     assert site.submit(POSTMASTER, OUTSIDE, "as", sender="abuse@bank.test") == 550
     site.run("alias", "add", "@bank.test", BEN)

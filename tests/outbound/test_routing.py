@@ -14,7 +14,7 @@ import types
 
 import pytest
 from network import new_address
-from sending import submit
+from sending import PASSWORD, USER, submit
 
 from support.process import run, until
 
@@ -146,6 +146,33 @@ def test_mx_records(dns, make_sink, make_sender):
     assert received == [{"ordered.test", "alias.invalid"}, {"fallback.home.arpa", f"[{backup.host}]"}, {"six.test"}, set()]
     assert not server.events("dnssec-unavailable")
     expect(make_sender(dns=dns, outbound={"allowed_networks": ["127.0.0.9"]}), {"private.test": SENT})
+
+
+@pytest.mark.parametrize("way", ["deferred", "held"])
+def test_waiting_mail_reaches_a_domain_that_has_moved_to_this_server(dns, make_sender, way):
+    def results():
+        return {event["recipient"]: f"{event['result']} {event['status']}" for event in server.events("outbound")}
+
+    recipients = ["bob@moved.test", "unknown@moved.test", "bob@loop.test"]
+    dns.publish("moved.test. MX 10 mx.example.org.\nloop.test. MX 10 mx.example.org.")
+    server = make_sender(dns=dns, outbound={"retry_seconds": 3600})
+    server.cli(*(["policy", "set", USER, "limit-per-hour", "1"] if way == "held" else ["destination", "pause", "all"]))
+    submit(server, recipients)
+    until(lambda: len(results()) == (0 if way == "held" else 3))
+    server.domain_add("moved.test")
+    server.user_add("bob@moved.test", PASSWORD)
+    server.cli("policy", "set", "moved.test", "journal", USER)
+    if way == "held":
+        server.cli("queue", "release", "--user", USER)
+    else:
+        server.cli("destination", "resume", "all")
+    until(lambda: sum(event["status"].endswith(".4.6") for event in server.events("outbound")) == 3)
+    assert set(results().values()) == {"deferred 4.4.6"}
+    server.cli("queue", "retry", "--user", USER)
+    until(lambda: "deferred 4.4.6" not in results().values())
+    assert [results()[one] for one in recipients] == ["sent 2.0.0", "failed 5.1.1", "failed 5.4.6"]
+    assert len(server.cli("message", "list", "bob@moved.test").stdout.splitlines()) == 1
+    until(lambda: len(server.cli("message", "list", USER).stdout.splitlines()) == 2)  # the journal copy and the bounce
 
 
 def test_mx_with_an_address_of_a_wildcard_listener(dns, make_sender):

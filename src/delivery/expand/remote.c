@@ -38,9 +38,12 @@ static int find_postmaster(void *ctx, struct ph_bytes address, bool is_local, st
                            struct ph_error *err)
 {
     struct ph_delivery *delivery = ctx;
-    const bool is_served = is_local ? delivery->shared->options.postmaster != NULL &&
-                                          ph_bytes_istarts(address, PH_BYTES("postmaster@"))
-                                    : ph_deliveries_is_host_postmaster(delivery->shared, address);
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    const struct ph_bytes base =
+        ph_policy_base_address(address, options->subaddress_separator, &delivery->lookup);
+    const bool is_served =
+        is_local ? options->postmaster != NULL && ph_bytes_istarts(base, PH_BYTES("postmaster@"))
+                 : ph_deliveries_is_host_postmaster(delivery->shared, address);
     return is_served ? find_site_postmaster(delivery, out_address, err) : PH_ENOTFOUND;
 }
 

@@ -8,6 +8,7 @@
  */
 #include "base/local.h"
 #include "base/mem.h"
+#include "delivery/resume.h"
 #include "outbound/runner/runner-private.h"
 
 /* Deferring a large backlog must not fill the store's write queue, which incoming mail shares. */
@@ -187,12 +188,27 @@ void ph_batch_record(struct ph_batch *batch, const struct ph_queue_outcome *outc
     }
 }
 
+/* A domain whose MX is this server may have become local while its mail waited. Defers that failure once, and marks the message, so that
+ * the next attempt resolves and journals its local recipients. This thread may not block on the store. */
+static void defer_first_loop(const struct ph_attempt *attempt, struct ph_queue_result *result)
+{
+    if (strcmp(result->status, "5.4.6") == 0 && result->reply[0] != '5' &&
+        (!attempt->is_fresh || attempt->is_forced) && !ph_delivery_needs_resuming(attempt->message)) {
+        ph_queue_update(attempt->runner->options.queue, attempt->item, PH_QUEUE_ROUTED | PH_QUEUE_CROSSING,
+                        PH_HOLD_NONE);
+        *result = (struct ph_queue_result){
+            PH_QUEUE_PENDING, "4.4.6", "",
+            "the domain's MX is this server; the next attempt checks whether the domain is local now"};
+    }
+}
+
 void ph_batch_conclude(struct ph_batch *batch, const struct ph_queue_outcome *outcomes, size_t count,
                        const struct ph_smtp_result *result, bool is_relay)
 {
     PH_LOCAL_HEAP struct ph_queue_outcome *applied = ph_alloc(count * sizeof *applied);
     for (size_t i = 0; i < count; i++) {
         applied[i] = outcomes[i];
+        defer_first_loop(batch->attempt, &applied[i].result);
         ph_refusals_note(batch->attempt, &applied[i], is_relay, result != NULL && result->is_sender_refused);
         ph_outcome_apply_soft_bounce(batch->attempt, &applied[i]);
         ph_report_outcome(batch->attempt, &applied[i], false, result == NULL ? NULL : result->tls);

@@ -10,6 +10,7 @@
 #include "admin/operations/accounts/access.h"
 #include "auth/grant.h"
 #include "base/local.h"
+#include "delivery/expand/postmaster.h"
 
 void ph_customer_links_init(struct ph_customer_links *links)
 {
@@ -76,6 +77,26 @@ static int add_inbound(const struct ph_mapping *mapping, void *ctx)
     return PH_OK;
 }
 
+/* Lists the site's postmaster if it is in DOMAIN: it gets the postmaster mail of other customers, and notices about their users. */
+static int add_postmaster(struct ph_operation *op, struct ph_bytes domain, json_t *texts)
+{
+    struct ph_bytes address = ph_bytes_str(op->admin->postmaster);
+    if (address.len == 0 && op->admin->deliveries != NULL) {
+        struct ph_bytes own = {0};
+        const int found = ph_site_domain(op->admin->deliveries, &op->arena, &own, op->err);
+        if (found != PH_OK) {
+            return found == PH_ENOTFOUND ? PH_OK : found;
+        }
+        address = ph_address_join(PH_BYTES("postmaster"), own, &op->arena);
+    }
+    if (ph_address_canonical(address, &op->arena, &address, NULL) == PH_OK &&
+        ph_bytes_eq(ph_domain_of(address), domain)) {
+        add_text(texts, ph_arena_printf(&op->arena, "the site's postmaster %s",
+                                        ph_arena_strdup(&op->arena, address)));
+    }
+    return PH_OK;
+}
+
 int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes partner,
                            struct ph_customer_links *links)
 {
@@ -101,10 +122,13 @@ int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, stru
              !ph_bytes_has_word(next, other))) {
             add_former(op, item, links);
         } else if (item->effect != 0 && !ph_bytes_has_word(next, other) &&
+                   (is_outbound || item->kind->is_rule ||
+                    item->of[0] != '@') && /* add_inbound lists catch-alls */
                    (is_route || item->kind->id == PH_RECORD_SHARES || strchr(item->party, '@') != NULL)) {
             add_text(links->others, ph_op_describe_access(op, item));
         }
     }
+    PH_TRY(add_postmaster(op, domain, links->others));
     const struct ph_mapping_search inbound = {.to = ph_address_join(PH_BYTES(""), domain, &op->arena)};
     return ph_mapping_search(op->admin->accounts, &inbound, add_inbound,
                              &(struct inbound_search){op, domain, members, next, links->others}, op->err);

@@ -8,6 +8,7 @@
 #include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/expand/recipient.h"
+#include "delivery/policy/policy.h"
 #include "delivery/policy/rules.h"
 
 enum { NAMED_MAX = 5 };
@@ -77,6 +78,7 @@ bool ph_op_find_missing_target(struct ph_operation *op, const struct ph_mapping 
     const bool may_be_caught =
         mapping->type != PH_MAPPING_FORWARD || ph_accounts_is_shared_with_james(accounts);
     *out_effect = is_missing && may_be_caught ? describe_catch_all(op, missing, planned) : "";
+    missing = ph_policy_base_address(missing, op->admin->subaddress_separator, &lookup);
     const bool is_for_postmaster = is_missing && mapping->type != PH_MAPPING_FORWARD &&
                                    (*out_effect)[0] == '\0' && !ph_accounts_is_shared_with_james(accounts) &&
                                    ph_bytes_starts(missing, PH_BYTES("postmaster@")) &&

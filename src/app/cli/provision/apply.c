@@ -89,7 +89,13 @@ static void flush_notes(const struct apply *apply, json_t *notes, const char *le
         if (ph_json_number(note, "line") > 0) {
             (void)snprintf(line, sizeof line, ":%lld", (long long)ph_json_number(note, "line"));
         }
-        ph_terminal_printf(stderr, "%s%s: %s: %s\n", apply->file, line, level, ph_json_text(note, "message"));
+        /* A step's notice can be a list. In an error, a line end is part of a bad value. */
+        const char *ends = notes == apply->warnings ? "\n" : "";
+        for (const char *rest = ph_json_text(note, "message"); *rest != '\0'; rest += *rest == '\n') {
+            const int length = (int)strcspn(rest, ends);
+            ph_terminal_printf(stderr, "%s%s: %s: %.*s\n", apply->file, line, level, length, rest);
+            rest += length;
+        }
     }
     if (!apply->is_json) {
         json_array_clear(notes);
