@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sharing at and beyond its limits: a mailbox counts once, and none is hidden without a problem."""
 
+import json
+
 import pytest
 
 from support import lifecycle, sharing
@@ -53,6 +55,20 @@ def test_too_many_mailboxes_for_anyone_are_a_problem_until_rights_are_revoked(se
         with repairing(server, "shares-hidden", f"more than {ANYONE_MAX} mailboxes are shared with anyone"):
             server.cli("mailbox", "revoke", owner, "Tree/1", "anyone")
             assert listed(imap, owner) == names - {"Tree/1"} | {"INBOX"}
+
+
+@pytest.mark.long
+def test_jmap_has_an_account_for_each_of_more_than_a_thousand_owners(server):
+    [deputy] = users(server, "deputy")
+    owners = [f"owner-{number}@example.org" for number in range(1001)]
+    site = {"users": {owner: {} for owner in owners}, "groups": {"owners@example.org": owners},
+            "rules": {"deputy": [{"user": owner, "deputy": deputy, "access": "write"} for owner in owners]}}
+    server.cli("apply", "-", stdin=json.dumps(site).encode(), timeout=600)
+    assert lifecycle.deliver(server, "owners@example.org") == 250
+    with sharing.jmap_of(server, deputy) as jmap:
+        accounts = {account["name"]: key for key, account in jmap.session()["accounts"].items()}
+        assert set(accounts) == {deputy, *owners}
+        assert len(jmap.call("Email/query", accountId=accounts[max(owners)])["ids"]) == 1
 
 
 @pytest.mark.long

@@ -9,7 +9,6 @@
 #include "mailbox/acl/shares.h"
 
 enum {
-    OWNERS_MAX = 1000,
     ID_BYTES_MAX = 1000,
     CHANGES =
         PH_RIGHTS_OF_FLAGS | PH_RIGHT_INSERT | PH_RIGHT_EXPUNGE | PH_RIGHT_CREATE | PH_RIGHT_DELETE_MAILBOX
@@ -53,9 +52,6 @@ static int see(const struct ph_mailbox *mailbox, void *ctx)
     }
     /* They come by owner. */
     if (listing->count == 0 || !ph_bytes_eq(listing->owners[listing->count - 1].name, mailbox->user)) {
-        if (listing->count == OWNERS_MAX) {
-            return PH_OK;
-        }
         listing->owners = ph_realloc(listing->owners, (listing->count + 1) * sizeof *listing->owners);
         listing->owners[listing->count++] =
             (struct owner){ph_arena_bytes(&listing->arena, mailbox->user), true};
