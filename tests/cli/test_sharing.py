@@ -6,6 +6,7 @@ import datetime
 import pytest
 
 from support import lifecycle, preload, sharing
+from support.damage import database
 from support.lifecycle import ask
 from support.metrics import metrics_of
 from support.posthouse import Server
@@ -108,7 +109,9 @@ def test_a_restored_folder_stays_hidden_from_a_deputy(make_server, tmp_path, sou
 
 @pytest.mark.parametrize("way", ["acl", "group", "deputy"])
 @pytest.mark.parametrize("change", ["remove", "rename"])
-def test_private_metadata_in_a_shared_mailbox_does_not_pass_to_the_next_holder(shared, way, change):
+@pytest.mark.parametrize("state", ["lost-access", "unlisted"])
+def test_private_metadata_in_a_shared_mailbox_does_not_pass_to_the_next_holder(shared, way, change, state):
+    """Releases up to 0.3.0 left the mailbox unlisted in the reader's record."""
     (owner, reader, other), (team, renamed) = users(shared, "owner", "reader", "other"), addresses("team", "renamed")
     inbox = sharing.shown("/", owner, "INBOX")
     assert lifecycle.deliver(shared, owner) == 250
@@ -121,6 +124,12 @@ def test_private_metadata_in_a_shared_mailbox_does_not_pass_to_the_next_holder(s
         else:
             shared.cli("mailbox", "grant", owner, "INBOX", user if way == "acl" else f"group={team}", "lr")
 
+    def revoke(user):
+        if way == "deputy":
+            shared.cli("deputy", "remove", owner, user)
+        else:
+            shared.cli("mailbox", "revoke", owner, "INBOX", user if way == "acl" else f"group={team}")
+
     def has_note(user):
         with Session(shared, user) as imap:
             return b"my note" in imap.command(f'GETMETADATA "{inbox}" /private/comment'.encode())
@@ -129,8 +138,26 @@ def test_private_metadata_in_a_shared_mailbox_does_not_pass_to_the_next_holder(s
         grant(user)
         with Session(shared, user) as imap:
             imap.command(f'SETMETADATA "{inbox}" (/private/comment "my note")'.encode())
+    if state == "lost-access":
+        revoke(reader)
+    if state == "unlisted":
+        with database(shared) as connection:
+            assert connection.execute("DELETE FROM annotation WHERE key LIKE '/in/%'").rowcount >= 2
     shared.cli("user", change, reader, *(["--yes"] if change == "remove" else [renamed, "--no-alias"]))
     shared.user_add(reader, sharing.PASSWORD)
     grant(reader)
     assert not has_note(reader) and has_note(other)
+    if change == "rename" and state == "lost-access" and way != "group":
+        grant(renamed)
     assert change == "remove" or has_note(renamed)
+
+
+def test_renaming_the_inbox_does_not_copy_the_private_metadata_of_other_readers(shared):
+    owner, reader = users(shared, "owner", "reader")
+    shared.cli("mailbox", "grant", owner, "INBOX", reader, "lr")
+    inbox, past = (sharing.shown("/", owner, name) for name in ("INBOX", "Past"))
+    with Session(shared, reader) as imap, Session(shared, owner) as own:
+        imap.command(f'SETMETADATA "{inbox}" (/private/comment "my note")'.encode())
+        own.command(b"RENAME INBOX Past")
+        own.command(f"SETACL Past {reader} lr".encode())
+        assert [b"my note" in imap.command(f'GETMETADATA "{name}" /private/comment'.encode()) for name in (inbox, past)] == [True, False]

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that the mailbox layer keeps. */
+#include "account/records.h"
 #include "admin/account/account_items.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/core/operations-private.h"
@@ -121,11 +122,17 @@ static int list_received(struct ph_kind_run *run)
     return result;
 }
 
-static int remove_received(struct ph_kind_run *run)
+static int remove_metadata(struct ph_kind_run *run)
 {
     if (run->event == PH_ACCOUNT_REMOVE) {
         PH_TRY(ph_metadata_forget_reader(run->admin->mailboxes, run->user, run->err));
     }
+    ph_records_remove(&run->plan, PH_RECORD_METADATA, run->user);
+    return PH_OK;
+}
+
+static int remove_received(struct ph_kind_run *run)
+{
     return ph_acl_forget_user(run->admin->mailboxes, run->user, run->err);
 }
 
@@ -429,7 +436,7 @@ const struct ph_kind_steps ph_mail_steps[] = {
     {PH_RECORD_MAILBOXES, .remove = remove_mailboxes, .move_mail = ph_user_move_mailboxes},
     {PH_RULE_HOLD, list_holds, .move = move_holds},
     {PH_RECORD_USES, .move_mail = ph_uses_move_user},
-    {PH_RECORD_METADATA, .move_mail = ph_metadata_move_user},
+    {PH_RECORD_METADATA, .remove = remove_metadata, .move_mail = ph_metadata_move_user},
     {PH_RECORD_SHARES, list_shares},
     {PH_RECORD_ACCESS_TO, list_received, remove_received, .move_mail = ph_shares_move_user},
     {PH_RECORD_SUBSCRIPTIONS, .remove = remove_subscriptions, .move_mail = ph_subscriptions_move_user},

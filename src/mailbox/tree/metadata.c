@@ -3,6 +3,9 @@
  * The entries of a mailbox are the rows of the table annotation that have its id. Those of its owner have the names that Apache James
  * gives them; what others note for themselves has an id of theirs in front, so that it goes with the mailbox all the same.
  * James, where it has the tables too, would take that for entries of its own: there others have none.
+ *
+ * The reader's id comes from their address. Their own record lists the mailboxes with such entries, so that a rename or a removal finds
+ * them after the reader's access has ended.
  */
 #include "mailbox/tree/metadata.h"
 
@@ -23,6 +26,8 @@
 static const struct ph_bytes private_scope = {(const uint8_t *)"/private", 8};
 static const struct ph_bytes shared_scope = {(const uint8_t *)"/shared", 7};
 static const struct ph_bytes use_entry = {(const uint8_t *)"/private/specialuse", 19};
+static const char reader_prefix[] = "/of/";  /* in a mailbox, before a reader's id */
+static const char mailbox_prefix[] = "/in/"; /* in a reader's record, before a mailbox's id */
 
 /* Where the entries of one scope stand. */
 struct place {
@@ -45,7 +50,7 @@ static struct place find_place(struct ph_mailboxes *mailboxes, const struct ph_a
         char text[PH_UUID_TEXT_LEN + 1];
         struct ph_uuid reader = ph_record_reader_id(access->user);
         ph_uuid_format(&reader, text);
-        place.before = ph_bytes_str(ph_arena_printf(arena, "/of/%s", text));
+        place.before = ph_bytes_str(ph_arena_printf(arena, "%s%s", reader_prefix, text));
         place.exists = !mailboxes->caps.private_metadata_is_owner_only;
     }
     return place;
@@ -308,6 +313,15 @@ static void tell(struct setting *setting, struct ph_bytes entry)
                                          .name = ph_metadata_feed_name(&setting->arena, name, entry)});
 }
 
+static void list_for_reader(struct setting *setting)
+{
+    char text[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&setting->mailbox->id, text);
+    ph_record_put(&setting->plan, PH_RECORD_METADATA, setting->access->user,
+                  ph_bytes_str(ph_arena_printf(&setting->arena, "%s%s", mailbox_prefix, text)),
+                  PH_BYTES("1"));
+}
+
 static int set_scope(struct setting *setting, struct ph_bytes scope, struct ph_error *err)
 {
     bool is_private = scope.ptr == private_scope.ptr;
@@ -318,6 +332,7 @@ static int set_scope(struct setting *setting, struct ph_bytes scope, struct ph_e
     int result = read_scope(setting->mailboxes, setting->access, setting->mailbox, scope, &there, err);
     size_t count = there.count;
     size_t added = 0;
+    bool is_listed = place.before.len == 0;
     for (size_t i = 0; result == PH_OK && i < setting->count; i++) {
         const struct ph_metadata_entry *entry = &setting->entries[i];
         if (!is_in(entry->name, scope) || is_overruled(setting, i)) {
@@ -341,6 +356,10 @@ static int set_scope(struct setting *setting, struct ph_bytes scope, struct ph_e
             ph_bytes_str(ph_arena_printf(&setting->arena, "%.*s%.*s", (int)place.before.len,
                                          place.before.len == 0 ? "" : (const char *)place.before.ptr,
                                          (int)entry->name.len, (const char *)entry->name.ptr));
+        if (entry->has_value && !is_listed) {
+            list_for_reader(setting);
+            is_listed = true;
+        }
         if (entry->has_value) {
             added += !was_there;
             count += !was_there;
@@ -409,10 +428,13 @@ struct copying {
     struct ph_uuid to;
 };
 
+/* Skips the private entries of other readers, whose records do not list the new mailbox. */
 static int put_again(const struct ph_annotation *annotation, void *ctx)
 {
     struct copying *copying = ctx;
-    ph_store_annotation_put(&copying->plan, &copying->to, annotation);
+    if (!ph_bytes_starts(annotation->key, ph_bytes_str(reader_prefix))) {
+        ph_store_annotation_put(&copying->plan, &copying->to, annotation);
+    }
     return 0;
 }
 
@@ -449,6 +471,16 @@ static int add_shared_id(const struct ph_mailbox *mailbox, void *ctx)
     return 0;
 }
 
+static int add_listed_id(const struct ph_record_entry *entry, void *ctx)
+{
+    struct shared_ids *ids = ctx;
+    struct ph_uuid id;
+    if (ph_uuid_parse(ph_bytes_from(entry->key, sizeof mailbox_prefix - 1), &id) == PH_OK) {
+        ph_array_push(&ids->list, id);
+    }
+    return 0;
+}
+
 /* Returns where USER's private entries in another user's mailbox ID are stored. */
 static struct ph_annotation_range private_range(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                                 const struct ph_uuid *id, struct ph_arena *arena)
@@ -465,7 +497,11 @@ static int move_private(struct ph_mailboxes *mailboxes, struct ph_bytes from, st
     struct shared_ids ids = {0};
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    int result = ph_mailbox_list_maybe_shared(mailboxes, from, to, add_shared_id, &ids, err);
+    int result = ph_records_list(mailboxes->db, PH_RECORD_METADATA, from, ph_bytes_str(mailbox_prefix),
+                                 add_listed_id, &ids, err);
+    /* Releases up to 0.3.0 did not list the mailboxes. */
+    result = result == PH_OK ? ph_mailbox_list_maybe_shared(mailboxes, from, to, add_shared_id, &ids, err)
+                             : result;
     for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
         const struct ph_annotation_range range = private_range(mailboxes, from, &ids.list.items[i], &arena);
         result = to.len == 0 ? ph_store_annotation_clear(mailboxes->db, range, err)
@@ -480,8 +516,8 @@ static int move_private(struct ph_mailboxes *mailboxes, struct ph_bytes from, st
 int ph_metadata_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
                           struct ph_error *err)
 {
-    PH_TRY(ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_METADATA, from, to, err));
-    return move_private(mailboxes, from, to, err);
+    PH_TRY(move_private(mailboxes, from, to, err));
+    return ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_METADATA, from, to, err);
 }
 
 int ph_metadata_forget_reader(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)

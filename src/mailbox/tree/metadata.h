@@ -61,7 +61,7 @@ int ph_metadata_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
                     const struct ph_metadata_rules *rules, enum ph_metadata_refusal *out_refusal,
                     struct ph_error *err) PH_MUST_USE;
 
-/* Removes USER's private entries from the mailboxes of others. Call it while USER's rights still lead to those mailboxes. */
+/* Removes USER's private entries from the mailboxes of others. Call it before USER's record and rights are removed. */
 int ph_metadata_forget_reader(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                               struct ph_error *err) PH_MUST_USE;
 
