@@ -27,6 +27,7 @@ struct ph_accounts {
     pthread_mutex_t subject_lock;    /* held while an OIDC subject is bound, or their index is filled */
     bool has_subject_index;          /* under that lock */
     atomic_uint_fast64_t domain_setting_uses; /* a cache of account/domain_settings.c */
+    atomic_uint_fast64_t mapping_allowance;   /* a cache of account/mapping/mappings.c */
 };
 
 /* account_state.c. Returns the value of ph_account_states_mark at the last change of STATE, or 0. */

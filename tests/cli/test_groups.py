@@ -8,6 +8,7 @@ import pytest
 from conftest import SETTINGS, Store
 from support import groups
 from support.damage import database
+from support.metrics import metrics_of
 
 PASSWORD = "correct-horse-battery"
 LISTENERS = [*groups.LISTENERS, {"protocol": "imap", "address": "127.0.0.1:0", "tls": "starttls"}]
@@ -34,6 +35,32 @@ def store_rows(server):
 
 def test_a_full_group_refuses_the_member(server, store_rows):
     groups.check_member_limit(server, store_rows)
+
+
+def test_an_import_fills_a_group_exactly_without_reading_it_for_each_member(server, store_rows):
+    *members, extra = groups.names(groups.MEMBERS_MAX + 1)
+    store_rows([], members[:-200])
+
+    def reads():
+        counts = metrics_of(server).by("posthouse_statements_total", "statement", result="ok")
+        return sum(count for name, count in counts.items() if name.upper() == "MAPPING_GET")
+
+    line = f"{groups.GROUP} {','.join([*members[-200:], extra])}\n".encode()
+    for flags in ["--dry-run"], []:
+        before = reads()
+        refusal = server.cli("alias", "import", "-", *flags, stdin=line, check=False)
+        assert (refusal.returncode, b"limit of 10000 members" in refusal.stderr) == (65, True), refusal.stderr
+        assert 0 < reads() - before < 250  # one for each new member's own aliases, and a few for the group
+    assert len(server.cli("alias", "list", groups.GROUP).stdout.splitlines()) == groups.MEMBERS_MAX
+
+
+def test_single_additions_stop_exactly_at_the_limit(server, store_rows):
+    *members, extra = groups.names(groups.MEMBERS_MAX + 1)
+    store_rows([], members[:-3])
+    for member in members[-3:]:
+        server.alias_add(groups.GROUP, member, "group")
+    refusal = server.cli("alias", "add", groups.GROUP, extra, "--type", "group", check=False)
+    assert (refusal.returncode, b"limit of 10000 members" in refusal.stderr) == (65, True), refusal.stderr
 
 
 def test_every_member_of_a_full_group_gets_the_message(server, store_rows):

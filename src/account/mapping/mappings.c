@@ -21,6 +21,8 @@
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/planned.h"
 #include "account/user_name.h"
+#include "base/hash.h"
+#include "base/local.h"
 #include "base/text/spelling.h"
 #include "db/statement_ids.h"
 #include "store/account/account_index.h"
@@ -464,26 +466,42 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
     return result;
 }
 
-/* Refuses a new target of a source that is full. Concurrent additions may pass the limit, which delivery tolerates. */
+int ph_mapping_check_count(struct ph_bytes source, size_t count, struct ph_error *err)
+{
+    return count < PH_MAPPING_TARGETS_MAX
+               ? PH_OK
+               : ph_fail(err, PH_ELIMIT,
+                         "%.*s has reached the limit of %d members: remove one, or use nested groups",
+                         (int)source.len, (const char *)source.ptr, PH_MAPPING_TARGETS_MAX);
+}
+
+/* Refuses a new target of a source that is full. Concurrent additions may pass the limit, which delivery tolerates.
+ * Counting reads every target. To keep a series of additions linear, a count also covers the next ones to the same source: an eighth of
+ * its size, as far as they fit. The allowance has the source's hash in its upper half, and that number in its lower half. */
 static int check_capacity(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                           struct ph_arena *arena, struct ph_error *err)
 {
+    const uint64_t tag = (uint64_t)ph_hash_bytes(mapping->source) << 32;
+    uint_fast64_t allowance = atomic_load(&accounts->mapping_allowance);
+    if (allowance > tag && allowance - tag < PH_MAPPING_TARGETS_MAX &&
+        ph_account_check_not_moving(accounts->states, mapping->source, NULL) == PH_OK &&
+        atomic_compare_exchange_strong(&accounts->mapping_allowance, &allowance, allowance - 1)) {
+        return PH_OK;
+    }
     struct ph_bytes rest;
     struct ph_mapping stored = {.source = mapping->source};
     unsigned count = 0;
-    int result = ph_accounts_read_mappings(accounts, mapping->source, arena, &rest, err);
-    while (result == PH_OK && next_mapping(&rest, arena, &stored)) {
+    PH_TRY(ph_accounts_read_mappings(accounts, mapping->source, arena, &rest, err));
+    while (next_mapping(&rest, arena, &stored)) {
         if (stored.type == mapping->type && ph_bytes_eq(stored.target, mapping->target)) {
             return PH_OK; /* the store reports the duplicate */
         }
         count++;
     }
-    if (count < PH_MAPPING_TARGETS_MAX) {
-        return result;
-    }
-    return ph_fail(err, PH_ELIMIT,
-                   "%.*s has reached the limit of %d members: remove one, or use nested groups",
-                   (int)mapping->source.len, (const char *)mapping->source.ptr, PH_MAPPING_TARGETS_MAX);
+    PH_TRY(ph_mapping_check_count(mapping->source, count, err));
+    const unsigned room = PH_MAPPING_TARGETS_MAX - count - 1;
+    atomic_store(&accounts->mapping_allowance, tag + (count / 8 < room ? count / 8 : room));
+    return PH_OK;
 }
 
 static int canonical_mapping(const struct ph_mapping *mapping, struct ph_arena *arena, struct ph_mapping *out,

@@ -15,6 +15,8 @@ struct ph_planned_names {
 /* Returns PH_EINVALID if the source or the target is malformed. Does not block. */
 int ph_mapping_canonical(const struct ph_mapping *mapping, struct ph_arena *arena,
                          struct ph_mapping *out_canonical, struct ph_error *err) PH_MUST_USE;
+/* Returns PH_ELIMIT if SOURCE, which has or will have COUNT targets, cannot get another. Does not block. */
+int ph_mapping_check_count(struct ph_bytes source, size_t count, struct ph_error *err) PH_MUST_USE;
 /* Like ph_mapping_check, but does not count the targets. */
 int ph_mapping_check_planned(struct ph_accounts *accounts, const struct ph_mapping *canonical,
                              const struct ph_planned_names *planned, struct ph_arena *arena,

@@ -6,6 +6,7 @@
  * "warnings". The entry's "catch_alls" has those of the file that concern its targets, because they may not be stored yet.
  */
 #include "account/account_state.h"
+#include "account/mapping/planned.h"
 #include "admin/account/withdrawn.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/missing_target.h"
@@ -124,9 +125,10 @@ static int add_target(struct alias *alias, struct ph_bytes target)
         if (is_skipped) {
             return PH_OK;
         }
-        if (!alias->is_dry_run) {
+        result = ph_mapping_check_count(alias->mapping.source, json_object_size(alias->stored), op->err);
+        if (result == PH_OK && !alias->is_dry_run) {
             result = ph_mapping_add(accounts, &alias->mapping, op->err);
-        } else if (!is_copy) {
+        } else if (result == PH_OK && !is_copy) {
             result = ph_mapping_check(accounts, &alias->mapping, op->err);
         }
         if (result == PH_OK) {
