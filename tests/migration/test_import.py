@@ -423,6 +423,23 @@ def test_keywords_of_courier(store, tmp_path):
     assert keywords_of(store) == [{"work", "$Forwarded"}, {"home", "later"}, set(), set(), set()]
 
 
+@pytest.mark.parametrize("place", ["list", "file"])
+@pytest.mark.parametrize("words", [["x" * 65], [f"keyword-with-a-rather-long-name{number}" for number in range(80)]], ids=["long", "many"])
+def test_lost_keywords_of_courier_are_reported(store, tmp_path, place, words):
+    store.add()
+    maildir = make_maildir(tmp_path / "m", Generator(31).messages(1))
+    (maildir / "dovecot-uidlist").unlink()
+    [name] = (path.name.split(":")[0] for path in (maildir / "cur").iterdir())
+    keywords = maildir / "courierimapkeywords"
+    keywords.mkdir()
+    lines = "".join(f"{word}\n" for word in words)
+    if place == "list":
+        (keywords / ":list").write_text(f"{lines}\n{name}:{' '.join(map(str, range(len(words))))}\n")
+    else:
+        (keywords / name).write_text(lines)
+    assert [problem["where"] for problem in store.imports(USER, maildir, code=65)["problems"]] == ["courierimapkeywords"]
+
+
 def test_what_was_passed_on_is_forwarded(store, tmp_path):
     store.add()
     maildir = make_maildir(tmp_path / "m")

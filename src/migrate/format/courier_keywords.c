@@ -4,18 +4,22 @@
 #include "base/split.h"
 #include "migrate/format/dovecot_keywords.h"
 
-static void put_word(struct ph_buf *words, struct ph_bytes word)
+/* Returns false if WORD is lost. */
+static bool put_word(struct ph_buf *words, struct ph_bytes word)
 {
-    if (ph_keyword_is_valid(word) && words->len + 1 + word.len <= PH_KEYWORDS_BYTES_MAX) {
-        ph_buf_str(words, words->len > 0 ? " " : "");
-        ph_buf_bytes(words, word);
+    if (!ph_keyword_is_valid(word) || words->len + 1 + word.len > PH_KEYWORDS_BYTES_MAX) {
+        return word.len == 0;
     }
+    ph_buf_str(words, words->len > 0 ? " " : "");
+    ph_buf_bytes(words, word);
+    return true;
 }
 
 void ph_courier_keywords_begin(struct ph_courier_keywords *list, struct ph_bytes text)
 {
     list->count = 0;
     list->broken = 0;
+    list->lost = 0;
     list->rest = text;
     struct ph_bytes line;
     while (list->rest.len > 0 && (line = ph_bytes_split(&list->rest, '\n')).len > 0) {
@@ -39,9 +43,7 @@ bool ph_courier_keywords_next(struct ph_courier_keywords *list, struct ph_bytes 
         while (is_right && numbers.len > 0) {
             uint64_t number;
             is_right = ph_bytes_to_u64(ph_bytes_next_word(&numbers), &number) && number < list->count;
-            if (is_right) {
-                put_word(words, list->names[number]);
-            }
+            list->lost += is_right && !put_word(words, list->names[number]) ? 1 : 0;
         }
         if (is_right) {
             *out_base = ph_bytes_first(line, end);
@@ -68,10 +70,12 @@ bool ph_courier_keywords_name(struct ph_bytes name, struct ph_bytes *out_base, u
     return true;
 }
 
-void ph_courier_keywords_words(struct ph_bytes text, struct ph_buf *words)
+size_t ph_courier_keywords_words(struct ph_bytes text, struct ph_buf *words)
 {
+    size_t lost = 0;
     ph_buf_clear(words);
     while (text.len > 0) {
-        put_word(words, ph_bytes_split(&text, '\n'));
+        lost += put_word(words, ph_bytes_split(&text, '\n')) ? 0 : 1;
     }
+    return lost;
 }

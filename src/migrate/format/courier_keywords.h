@@ -23,6 +23,7 @@ struct ph_courier_keywords {
     size_t count;
     struct ph_bytes rest;
     size_t broken;
+    size_t lost; /* keywords that are invalid, or do not fit */
 };
 
 void ph_courier_keywords_begin(struct ph_courier_keywords *list, struct ph_bytes text);
@@ -32,7 +33,7 @@ bool ph_courier_keywords_next(struct ph_courier_keywords *list, struct ph_bytes 
 
 /* Of a file beside the list: which message it is of, and how new it is. False: of none. */
 bool ph_courier_keywords_name(struct ph_bytes name, struct ph_bytes *out_base, uint64_t *out_age);
-/* Its TEXT, likewise. */
-void ph_courier_keywords_words(struct ph_bytes text, struct ph_buf *words);
+/* Its TEXT, likewise. Returns the number of lost keywords. */
+size_t ph_courier_keywords_words(struct ph_bytes text, struct ph_buf *words);
 
 #endif

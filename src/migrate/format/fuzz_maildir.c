@@ -51,7 +51,7 @@ static void fuzz_lists(struct ph_bytes text)
         check(base.len > 0 && !words.has_overflowed);
     }
     free(courier);
-    ph_courier_keywords_words(text, &words);
+    (void)ph_courier_keywords_words(text, &words);
     check(!words.has_overflowed);
     uint64_t age;
     check(!ph_courier_keywords_name(text, &base, &age) || base.len > 0);

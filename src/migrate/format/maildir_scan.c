@@ -242,6 +242,7 @@ struct courier {
     int directory;
     struct ph_buf text;
     struct ph_buf words;
+    size_t lost;
 };
 
 static int join_newer(void *ctx, const char *name)
@@ -255,7 +256,7 @@ static int join_newer(void *ctx, const char *name)
     ph_buf_clear(&courier->text);
     if (file != NULL && age > file->words_age &&
         ph_files_read(courier->directory, name, &courier->text, NULL) == PH_OK) {
-        ph_courier_keywords_words(ph_buf_view(&courier->text), &courier->words);
+        courier->lost += ph_courier_keywords_words(ph_buf_view(&courier->text), &courier->words);
         file->words = ph_arena_bytes(&courier->scan->arena, ph_buf_view(&courier->words));
         file->words_age = age;
     }
@@ -279,10 +280,15 @@ static void join_courier_keywords(struct ph_maildir_scan *scan, int directory)
         }
     }
     say_broken(scan, "courierimapkeywords/:list", list->broken);
+    courier.lost = list->lost;
     free(list);
     int result = ph_files_list(courier.directory, join_newer, &courier, NULL);
     if (result != PH_OK) {
         complain(scan, "courierimapkeywords", "cannot be read");
+    }
+    if (courier.lost > 0) {
+        complain(scan, "courierimapkeywords",
+                 "some keywords are not imported: they are invalid, or a message has too many");
     }
     close(courier.directory);
     ph_buf_fini(&courier.text);
