@@ -359,11 +359,16 @@ static int check(struct ph_import_deletions *deletions, const char **out_reason,
             "to delete that mail anyway, run the import once with --force";
         return PH_OK;
     }
+    const char *partial = ph_source_partial_folder(deletions->source);
     bool has_changed = false;
     PH_TRY(deletes_mail ? ph_source_has_changed(deletions->source, &has_changed, err) : PH_OK);
     if (empties_folder && !deletions->has_same_inbox && deletions->total->present == 0) {
         *out_reason =
             "the source has none of the imported messages and no UIDVALIDITY for INBOX, so it may be a lost or wrong store";
+    } else if (deletes_mail && partial != NULL) {
+        report(deletions, ph_bytes_str(partial[0] == '\0' ? "INBOX" : partial),
+               "it lacks cur or new: finish copying it, or create the directory");
+        *out_reason = "the source may be an incomplete copy";
     } else if (has_changed) {
         *out_reason =
             "the source received messages or changed its folders during the import; run the import again";

@@ -468,6 +468,7 @@ int ph_mbox_file_next_message(struct ph_mbox_file *mbox, struct ph_source_messag
         if (trouble_class == PH_OK) {
             PH_TRY(set_key(mbox, out_message, err));
             describe(mbox, out_message);
+            PH_TRY(ph_source_report_joined(mbox->source, mbox->where, out_message->content, false, err));
             return 1;
         }
         ph_source_problem(mbox->source, mbox->where, &trouble);

@@ -175,6 +175,11 @@ int ph_saved_message_read(struct ph_source *source, const struct ph_saved_messag
     result = saved->kind == PH_LAYOUT_EML
                  ? ph_message_file_read(&file, &source->sink, out_message->digest, err)
                  : read_in_memory(source, saved, keywords, out_message, err);
+    char start[5];
+    if (result == PH_OK && saved->kind == PH_LAYOUT_EML && pread(file.fd, start, 5, 0) == 5 &&
+        memcmp(start, "From ", 5) == 0) {
+        result = ph_source_report_joined(source, saved->where, out_message->content, true, err);
+    }
     close(file.fd);
     if (result != PH_OK) {
         return result;

@@ -23,13 +23,15 @@ struct ph_script_receiver {
     void (*problem)(void *ctx, const char *where, const char *text);
 };
 
-/* Reads sieve/NAME.sieve and .dovecot.sieve from the home directory that belongs to the mail at PATH. Finding none is no error. */
-int ph_source_scripts_read(const char *path, const struct ph_script_receiver *receiver,
+/* Reads sieve/NAME.sieve and .dovecot.sieve from the home directory that belongs to the mail at PATH. Finding none is no error.
+ * Both functions set *OUT_IS_OFF if they have read the user's script storage, and no script in it is active. */
+int ph_source_scripts_read(const char *path, const struct ph_script_receiver *receiver, bool *out_is_off,
                            struct ph_error *err) PH_MUST_USE;
 
 /* Downloads all scripts from the ManageSieve server (RFC 5804) at PORT of the host in OPTIONS. It logs in with SASL PLAIN, after
  * STARTTLS unless OPTIONS turns TLS off. */
 int ph_source_scripts_fetch(const struct ph_remote_options *options, unsigned port,
-                            const struct ph_script_receiver *receiver, struct ph_error *err) PH_MUST_USE;
+                            const struct ph_script_receiver *receiver, bool *out_is_off,
+                            struct ph_error *err) PH_MUST_USE;
 
 #endif

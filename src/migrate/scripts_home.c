@@ -151,8 +151,10 @@ static bool is_inside_home(const char *path)
                              ph_bytes_ieq(ph_bytes_str(slash), PH_BYTES("/mail")));
 }
 
-int ph_source_scripts_read(const char *path, const struct ph_script_receiver *receiver, struct ph_error *err)
+int ph_source_scripts_read(const char *path, const struct ph_script_receiver *receiver, bool *out_is_off,
+                           struct ph_error *err)
 {
+    *out_is_off = false;
     const int mail = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (mail < 0) {
         return PH_OK; /* a single file has no scripts */
@@ -160,14 +162,17 @@ int ph_source_scripts_read(const char *path, const struct ph_script_receiver *re
     const char *const homes[] = {".", "home", is_inside_home(path) ? ".." : NULL};
     struct reading reading = {.receiver = receiver, .err = err};
     int result = PH_OK;
+    bool has_link = false;
     for (size_t i = 0; result == PH_OK && reading.count == 0 && i < 3 && homes[i] != NULL; i++) {
         const int home = openat(mail, homes[i], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         if (home >= 0) {
             reading.active[0] = '\0';
             result = read_home(&reading, home);
             close(home);
+            has_link |= reading.active[0] != '\0';
         }
     }
     close(mail);
+    *out_is_off = result == PH_OK && reading.directory_name != NULL && !reading.has_active && !has_link;
     return result;
 }

@@ -146,13 +146,15 @@ static int download(struct client *client, const struct listed *script,
 }
 
 int ph_source_scripts_fetch(const struct ph_remote_options *options, unsigned port,
-                            const struct ph_script_receiver *receiver, struct ph_error *err)
+                            const struct ph_script_receiver *receiver, bool *out_is_off, struct ph_error *err)
 {
     struct client client = {
         .err = err, .line = PH_BUF(LINE_BYTES_MAX), .string = PH_BUF(PH_SOURCE_SCRIPT_BYTES_MAX)};
     int result = connect_to(&client, options, port);
     result = result == PH_OK ? run(&client, "LISTSCRIPTS", PH_BYTES("LISTSCRIPTS\r\n"), true) : result;
+    *out_is_off = result == PH_OK;
     for (size_t i = 0; i < client.scripts.count; i++) {
+        *out_is_off &= !client.scripts.items[i].is_active;
         result = result == PH_OK ? download(&client, &client.scripts.items[i], receiver) : result;
         free(client.scripts.items[i].name);
     }

@@ -32,6 +32,7 @@ struct ph_source {
     struct ph_folder_names names; /* filled when the source is opened */
     uint64_t count;
     int64_t identity;
+    const char *partial_folder; /* see ph_source_partial_folder */
     bool lists_no_folder;
     bool has_left_out;        /* a folder or a message, and said so */
     bool lacks_subscriptions; /* the format can have a subscription list, but this source has none */
@@ -56,6 +57,9 @@ void ph_source_report_keywords(const struct ph_source *source, const char *where
 struct ph_mbox_message;
 void ph_source_report_mbox_message(const struct ph_source *source, const char *where,
                                    const struct ph_mbox_message *message);
+/* Reports a message whose CONTENT has a From line and another header, in the middle of a line or, with ANYWHERE, also at its start. */
+int ph_source_report_joined(const struct ph_source *source, const char *where, struct ph_spool *content,
+                            bool anywhere, struct ph_error *err) PH_MUST_USE;
 /* Returns the time in the Date field of the message CONTENT, or FALLBACK_MS. */
 int64_t ph_source_header_date(struct ph_spool *content, int64_t fallback_ms);
 

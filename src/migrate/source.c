@@ -14,6 +14,7 @@
 #include "mailbox/name.h"
 #include "migrate/file_layout.h"
 #include "migrate/format/mbox.h"
+#include "migrate/format/mbox_separator.h"
 #include "migrate/format/uidl_format.h"
 #include "mime/header.h"
 #include "mime/mail_date.h"
@@ -92,6 +93,37 @@ void ph_source_report_mbox_message(const struct ph_source *source, const char *w
     }
 }
 
+int ph_source_report_joined(const struct ph_source *source, const char *where, struct ph_spool *content,
+                            bool anywhere, struct ph_error *err)
+{
+    enum { STEP_BYTES = 32768, LINE_BYTES = 256 };
+    uint8_t piece[STEP_BYTES + LINE_BYTES + PH_MBOX_HEADER_LOOK_BYTES];
+    for (uint64_t at = 0; at < content->size; at += STEP_BYTES) {
+        const size_t len = content->size - at < sizeof piece ? (size_t)(content->size - at) : sizeof piece;
+        PH_TRY(ph_spool_read(content, at, piece, len, err));
+        const uint8_t *from = piece;
+        while ((from = memmem(from + 1, len - (size_t)(from + 1 - piece), "From ", 5)) != NULL &&
+               from <= piece + STEP_BYTES) {
+            const struct ph_bytes text = ph_bytes_of(from, len - (size_t)(from - piece));
+            struct ph_bytes after;
+            const size_t line = ph_mbox_first_line(ph_bytes_first(text, LINE_BYTES), &after);
+            const bool is_quoted =
+                from[-1] == '>' || from[-1] == ' ' || from[-1] == '\t' || (from[-1] == '\n' && !anywhere);
+            if (!is_quoted && after.len > 0 &&
+                ph_mbox_from_parse(ph_bytes_first(text, line)).kind == PH_MBOX_FROM_STANDARD &&
+                ph_mbox_looks_like_header(ph_bytes_from(text, (size_t)(after.ptr - from)))) {
+                source->options.problem(
+                    source->options.ctx, where,
+                    anywhere
+                        ? "imported as one message, but it seems to be an mbox: import it with --format mbox"
+                        : "imported as one message, but it seems to contain another whose From line does not begin a line");
+                return PH_OK;
+            }
+        }
+    }
+    return PH_OK;
+}
+
 int64_t ph_source_header_date(struct ph_spool *content, int64_t fallback_ms)
 {
     int64_t date_ms = 0;
@@ -101,6 +133,11 @@ int64_t ph_source_header_date(struct ph_spool *content, int64_t fallback_ms)
 struct ph_folder_names *ph_source_folder_names(struct ph_source *source)
 {
     return &source->names;
+}
+
+const char *ph_source_partial_folder(const struct ph_source *source)
+{
+    return source->partial_folder;
 }
 
 bool ph_source_has_left_out(const struct ph_source *source)

@@ -111,6 +111,8 @@ int ph_source_next_message(struct ph_source *source, struct ph_source_message *o
 bool ph_source_is_listed(const struct ph_source *source);
 /* Whether something could not be read that no folder has counted. */
 bool ph_source_has_left_out(const struct ph_source *source);
+/* Returns the path of a Maildir folder that lacks cur or new, or NULL. */
+const char *ph_source_partial_folder(const struct ph_source *source);
 int ph_source_next_listed(struct ph_source *source, struct ph_source_message *out_message,
                           struct ph_error *err) PH_MUST_USE;
 /* INDEX of those that were listed since the last ph_source_next_message, from 0, ascending. */

@@ -96,8 +96,10 @@ static int count_one(void *ctx, const char *name)
     return PH_OK;
 }
 
-static void count_files(int directory, uint64_t *count)
+/* Returns whether the folder has both directories. */
+static bool count_files(int directory, uint64_t *count)
 {
+    unsigned found = 0;
     static const char *const names[] = {"new", "cur"};
     for (size_t i = 0; i < 2; i++) {
         int fd;
@@ -105,8 +107,10 @@ static void count_files(int directory, uint64_t *count)
             int result = ph_files_list(fd, count_one, count, NULL);
             (void)result; /* an estimate */
             close(fd);
+            found++;
         }
     }
+    return found == 2;
 }
 
 static void close_folder(struct maildir *maildir)
@@ -188,7 +192,7 @@ static void survey_folder(struct maildir *maildir, const char *path)
     int fd;
     uint64_t count = 0;
     if (!is_excluded(maildir, path) && ph_tree_open(&maildir->tree, path, &fd, NULL) == PH_OK) {
-        count_files(fd, &count);
+        maildir->source.partial_folder = count_files(fd, &count) ? maildir->source.partial_folder : path;
         close(fd);
     }
     maildir->source.count += count;
@@ -271,6 +275,29 @@ static int next_folder(struct ph_source *source, struct ph_source_folder *out_fo
 static void rewind_folders(struct ph_source *source)
 {
     ((struct maildir *)source)->next_folder = 0;
+}
+
+struct wanted_folder {
+    struct maildir *maildir;
+    struct ph_bytes name;
+};
+
+static int compare_folder(void *ctx, const char *path)
+{
+    const struct wanted_folder *wanted = ctx;
+    return path[0] == '.' && !is_maildir(wanted->maildir->tree.root, path) &&
+           name_of_path(wanted->maildir, path, NULL) == PH_OK &&
+           ph_bytes_eq(ph_buf_view(&wanted->maildir->name), wanted->name);
+}
+
+/* Only Maildir++ is checked: with LAYOUT=fs, the directory of a deleted folder stays for its children. */
+static int confirm_gone(struct ph_source *source, struct ph_bytes name, struct ph_error *err)
+{
+    struct wanted_folder wanted = {(struct maildir *)source, name};
+    const int result = ph_files_list(wanted.maildir->tree.root, compare_folder, &wanted, err);
+    return result == 1 ? ph_fail(err, PH_EDENIED,
+                                 "its directory has neither cur nor new: finish copying it, or remove it")
+                       : result;
 }
 
 /* ---- Home directories ---- */
@@ -570,6 +597,7 @@ static const struct ph_source_kind kind = {
     .name = "maildir",
     .next_folder = next_folder,
     .rewind = rewind_folders,
+    .confirm_gone = confirm_gone,
     .next_message = next_message,
     .free = free_maildir,
     .next_subscription = next_subscription,

@@ -168,6 +168,53 @@ def test_import_from_a_dovecot_home(store, home):
     assert store.cli("sieve", "get", USER).stdout == SCRIPT
 
 
+def script_differences(store, *words):
+    account = json.loads(store.cli("--json", "import", "--compare", *words, check=False).stdout)["accounts"][0]
+    return [one["text"] for one in account["differences"] if one["kind"] == "script"]
+
+
+@pytest.mark.parametrize("removed", [[], ["roundcube", "old"]], ids=["deactivated", "deleted"])
+def test_import_follows_a_script_that_is_turned_off(store, home, removed):
+    store.add_alice()
+    imported(store, USER, home)
+    (home / ".dovecot.sieve").unlink()
+    for name in removed:
+        (home / f"sieve/{name}.sieve").unlink()
+    imported(store, USER, home)
+    imported(store, USER, home, "--delete", "--dry-run")
+    assert script_differences(store, USER, home) == ["roundcube, active only here"]
+    assert names(store) == {"roundcube": True, "old": False}
+    assert imported(store, USER, home, "--delete")[0]["roundcube"] == "deactivated"
+    assert names(store) == {"roundcube": False, "old": False} and script_differences(store, USER, home) == []
+
+
+def test_a_source_without_script_storage_deactivates_nothing(store, home):
+    store.add_alice()
+    imported(store, USER, home)
+    store.cli("sieve", "deactivate", USER)
+    assert script_differences(store, USER, home) == ["roundcube, active only at the source"]
+    store.cli("sieve", "activate", USER, "old")
+    (home / ".dovecot.sieve").unlink()
+    (home / "sieve").rename(home / "elsewhere")
+    imported(store, USER, home, "--delete")
+    assert names(store) == {"roundcube": False, "old": True}
+
+
+@pytest.mark.parametrize("command", ["lockdown", "leave"])
+def test_import_does_not_bring_back_a_redirect_that_a_command_stopped(store, home, command):
+    store.add_alice()
+    (home / "sieve/roundcube.sieve").write_bytes(b'redirect "thief@example.net";')
+    imported(store, USER, home)
+    store.cli("user", command, USER)
+    imported(store, USER, home, "--delete")
+    assert names(store) == {"roundcube": False, "old": False}
+    (home / "sieve/roundcube.sieve").rename(home / "sieve/new.sieve")
+    (home / ".dovecot.sieve").unlink()
+    (home / ".dovecot.sieve").symlink_to("sieve/new.sieve")
+    imported(store, USER, home)
+    assert names(store) == {"roundcube": False, "old": False, "new": False}
+
+
 def test_import_names_the_scripts_that_it_leaves_out(online, home):
     online.add_alice()
     (home / "sieve/pipe.sieve").write_bytes(b'require "vnd.dovecot.pipe";')
@@ -289,4 +336,7 @@ def test_import_through_managesieve(online, tmp_path):
         assert imported(online, *words, "--sieve-port", str(source.port("managesieve")))[0] == {'tée "1"': "imported", "old": "imported"}
         wrong = online.cli("import", *words, "--sieve-port", str(source.port("imap")), check=False)
         assert wrong.returncode == 65 and b"not ManageSieve" in wrong.stderr
-    assert online.cli("sieve", "get", USER).stdout == SCRIPT
+        assert online.cli("sieve", "get", USER).stdout == SCRIPT
+        source.cli("sieve", "deactivate", USER)
+        assert imported(online, *words, "--delete", "--sieve-port", str(source.port("managesieve")))[0]['tée "1"'] == "deactivated"
+    assert not any(names(online).values())

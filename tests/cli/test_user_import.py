@@ -142,6 +142,14 @@ def test_shadow(server):
     assert logs_in(server, "jon@example.org", PASSWORD)
 
 
+def test_shadow_inactivity_period(server):
+    ages = {"over": "15000:0:30:7:5", "unset": "15000:0:30:7:", "unlimited": "15000:0::7:5", "new": "0:0:30:7:5",
+            "long": "15000:0:99999:7:5"}
+    text = "".join(f"{name}@example.org:{crypt('$6$salt')}:{age}::\n" for name, age in ages.items())
+    run_import(server, "user", text)
+    assert [name for name in ages if not logs_in(server, f"{name}@example.org", PASSWORD)] == ["over"]
+
+
 def test_extra_fields(server):
     text = (
         "ida@example.org:{PLAIN}long enough:1:1:Ida Berg,,,:/home/ida::userdb_quota_rule=*:storage=1024:messages=7 "

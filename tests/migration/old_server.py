@@ -19,7 +19,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "outbound"))
 from network import OUR_ADDRESS as CLIENT  # noqa: E402
 from network import private_network  # noqa: E402
 
-ANN, BO = "ann@example.org", "bo@example.org"
+ANN, BO, CY = "ann@example.org", "bo@example.org", "cy@example.org"
 # The old server has a second address, MAIL, which clients use. The routes give each connection the source address of its real origin.
 OLD, NEW, MAIL = "198.51.100.1", "198.51.100.2", "198.51.100.3"
 PORTS = {"smtp": 25, "imap": 143, "pop3": 110, "managesieve": 4190}
@@ -63,6 +63,7 @@ chown postfix /var/lib/postfix
 
 cd /etc/dovecot
 printf '# The users\\n{ANN}:{{PLAIN}}{PASSWORD}::::::\\n{BO}:{{PLAIN}}{PASSWORD}::::::\\n' > users
+echo '{CY}:{{PLAIN}}{PASSWORD}::::::' >> users
 echo 'admin:{{PLAIN}}master-secret' > master-users
 sed -i 's/^!include auth-system/#&/; s/^#\\(!include auth-\\(master\\|passwdfile\\)\\)/\\1/' conf.d/10-auth.conf
 cat > local.conf <<END
@@ -90,9 +91,10 @@ cd /etc/postfix
 cp /usr/share/postfix/master.cf.dist master.cf
 cp /usr/share/postfix/main.cf.debian main.cf
 echo 'info@example.org {ANN}' > virtual
+echo '{ANN} {ANN}, {CY}' >> virtual
 postconf myhostname=old.example.org mydestination= mynetworks=127.0.0.0/8 inet_interfaces={OLD},{MAIL} inet_protocols=ipv4 \\
     alias_maps= alias_database= maillog_file=/var/log/maillog smtpd_peername_lookup=no smtp_host_lookup=native \\
-    virtual_mailbox_domains=example.org 'virtual_mailbox_maps=inline:{{{ANN}=ok,{BO}=ok}}' \\
+    virtual_mailbox_domains=example.org 'virtual_mailbox_maps=inline:{{{ANN}=ok,{BO}=ok,{CY}=ok}}' \\
     virtual_alias_maps=texthash:/etc/postfix/virtual \\
     virtual_transport=lmtp:unix:private/dovecot-lmtp smtpd_sasl_type=dovecot smtpd_sasl_path=private/auth smtpd_sasl_auth_enable=yes \\
     'smtpd_relay_restrictions=permit_mynetworks permit_sasl_authenticated defer_unauth_destination'

@@ -26,3 +26,6 @@ def test_scripts_and_the_active_one_are_imported():
         server.cli("import", USER, dovecot.maildir(USER))
         assert {name: server.cli("sieve", "get", USER, name).stdout for name in SCRIPTS} == SCRIPTS
         assert server.cli("sieve", "get", USER).stdout == SCRIPTS["roundcube"]
+        subprocess.run([*doveadm, "deactivate", "-u", USER], check=True, timeout=60)
+        server.cli("import", "--delete", USER, dovecot.maildir(USER))
+        assert b"no active Sieve script" in server.cli("sieve", "get", USER, check=False).stderr

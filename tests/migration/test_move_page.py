@@ -14,7 +14,7 @@ import pytest
 import yaml
 
 from dovecot import PASSWORD, state_of
-from old_server import ANN, BO, CLIENT, MAIL, OLD, machines
+from old_server import ANN, BO, CLIENT, CY, MAIL, OLD, machines
 from support.documents import indented_blocks, section
 from support.managesieve import ManageSieve
 from support.posthouse import ROOT
@@ -186,6 +186,7 @@ class Site:
         self.settle()
         self.shell("fetchmail --nosyslog || test $? = 1")
         assert names_in(self.shell("cat /root/fetched")) == self.sent
+        assert self.names_on_old(CY) == self.sent  # both servers have Ann's forward, and only one may apply it
         assert "UIDVALIDITY" not in self.shell("mbsync all 2>&1").replace("Maildir notice: no UIDVALIDITY, creating new.", "")
         found, files = [], {}
         for line in self.shell("cd /root/mbsync; grep -r '^Subject: ' .").splitlines():

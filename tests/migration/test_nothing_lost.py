@@ -3,6 +3,7 @@
 
 import mailbox
 import os
+import shutil
 
 import pytest
 
@@ -36,6 +37,47 @@ def test_no_sender_makes_his_message_the_data_of_an_mbox(store, tmp_path):
     assert store.imports(USER, path)["total"]["imported"] == 2
 
 
+def test_delivered_mail_is_not_the_internal_data_of_an_mbox(store, tmp_path):
+    store.add()
+    path = make_mbox(tmp_path / "mbox", [message(1, b"Received: by mx.example.org\r\nX-IMAP: 1 2\r\n"), message(2)])
+    assert store.imports(USER, path)["total"]["imported"] == 2
+
+
+FROM = b"From bo@example.net Mon Mar  2 10:00:00 2020\n"
+
+
+@pytest.mark.parametrize("name, joint",
+                         [("a.mbox", b"cut"), ("a.mbox", b"\n\xef\xbb\xbf"), ("a.mbox", b"\0" * 70000), ("a.eml", b"\n")],
+                         ids=["no line end", "byte order mark", "hole", "eml"])
+def test_a_message_inside_another_is_reported(store, tmp_path, name, joint):
+    store.add()
+    (tmp_path / "in").mkdir()
+    (tmp_path / "in" / name).write_bytes(FROM + b"Subject: 1\n\ntext\n" + joint + FROM + b"Subject: 2\n\ntext\n")
+    quotes = b"".join(mark + FROM + b"Subject: quoted\n" for mark in (b">", b">>", b"> ", b"  "))
+    quotes += b"+" + FROM + b"+Subject: patch\n"
+    (tmp_path / "in/quotes.mbox").write_bytes(FROM + b"Subject: 3\n\n" + quotes)
+    result = store.imports(USER, tmp_path / "in", code=65)
+    [problem] = result["problems"]
+    assert name in problem["where"] and "imported as one message" in problem["text"] and result["total"]["imported"] == 2
+
+
+@pytest.mark.parametrize("lost", [["cur"], ["new"], [".Work/cur"], [".Work/new"], [".Work/cur", ".Work/new"]], ids=" ".join)
+def test_a_half_copied_maildir_deletes_nothing(store, tmp_path, lost):
+    store.add()
+    maildir = make_maildir(tmp_path / "in", [message(1)])
+    make_maildir(maildir / ".Work", [message(2)])
+    for number, folder in enumerate((maildir, maildir / ".Work"), 3):
+        add_file(folder / f"new/{number}.host", message(number))
+    store.imports("--delete", USER, maildir)
+    for name in lost:
+        shutil.rmtree(maildir / name)
+    result = store.imports("--delete", USER, maildir, code=65)
+    assert result["total"]["removed"] == 0 and "finish copying it" in result["problems"][0]["text"]
+    for name in lost:
+        (maildir / name).mkdir()
+    assert store.imports("--delete", USER, maildir)["total"]["removed"] == len(lost)
+
+
 def test_no_sender_sets_flags_or_uids_by_way_of_an_mbox(store, tmp_path):
     store.add()
     store.add(BOB)
@@ -48,7 +90,8 @@ def test_no_sender_sets_flags_or_uids_by_way_of_an_mbox(store, tmp_path):
         client.select("INBOX")
         (head, octets), _ = client.fetch("1", "(UID FLAGS BODY.PEEK[])")[1]
     assert b"UID 1 " in head and b"Deleted" not in head and b"spam" not in head
-    assert octets.startswith(b"Subject: 1\r\nX-UID-Of-Mine: stays\r\nStatus of it: too\r\n\r\n") and octets.endswith(b"Status: in the body\r\n")
+    assert octets.startswith(b"Subject: 1\r\nX-UID-Of-Mine: stays\r\nStatus of it: too\r\n\r\n")
+    assert octets.endswith(b"Status: in the body\r\n")
 
 
 @pytest.mark.parametrize("folder", [".Lists", "Lists"])

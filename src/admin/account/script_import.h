@@ -9,8 +9,8 @@
 struct ph_script_import {
     const struct ph_account_import *account;
     bool replaces; /* overwrite scripts of the same name, and activate what is active at the source */
-    /* A JSON array that gets {name, active, bytes, state} for each script. The state is imported, present, or kept if the
-     * store has another script of that name. */
+    /* A JSON array that gets {name, active, active_at_source, bytes, state} for each script. The state is imported, present, kept if the
+     * store has another script of that name, or deactivated. */
     json_t *scripts;
     void (*problem)(void *ctx, const char *where, const char *text);
     void *ctx;
@@ -18,5 +18,7 @@ struct ph_script_import {
 
 /* IMPORT is borrowed for as long as the receiver is used. */
 struct ph_script_receiver ph_script_import_receiver(struct ph_script_import *import);
+/* Deactivates the user's active script, if there is one, because the source has none. */
+int ph_script_import_deactivate(const struct ph_script_import *import, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -308,7 +308,7 @@ static int restore_scripts(struct account *a)
     const struct ph_bytes user = ph_bytes_str(a->backup_user);
     const struct ph_access access = {.user = user, .is_administrator = true};
     const struct ph_account_import account = {
-        .user = a->user, .is_dry = r->is_dry, .ask = r->live->ask, .ask_ctx = r->live->ctx};
+        .user = a->user, .is_dry = r->is_dry, .restores = true, .ask = r->live->ask, .ask_ctx = r->live->ctx};
     struct ph_script_import import = {
         .account = &account, .scripts = json_array(), .problem = on_problem, .ctx = a};
     const struct ph_script_receiver receiver = ph_script_import_receiver(&import);

@@ -299,9 +299,10 @@ static bool take_field(struct ph_mbox *mbox, struct ph_bytes line)
     } else if (ph_bytes_ieq(name, PH_BYTES("X-IMAPbase"))) {
         take_base(message, value);
     } else if (ph_bytes_ieq(name, PH_BYTES("X-IMAP"))) {
-        take_base(message, value);
-        message->is_internal =
-            mbox->begun == 1 && message->uid_next != 0; /* any sender can write that name */
+        if (!mbox->is_after_trace) { /* any sender can write that field */
+            take_base(message, value);
+            message->is_internal = mbox->begun == 1 && message->uid_next != 0;
+        }
     } else if (ph_bytes_ieq(name, PH_BYTES("X-UIDL"))) {
         if (ph_uidl_is_valid(value)) {
             ph_buf_clear(&message->uidl);

@@ -11,7 +11,7 @@
  * X-UIDL. These fields belong to the file and not to the message: they are read into struct ph_mbox_message and left out.
  * So are Thunderbird's X-Mozilla-Status, X-Mozilla-Status2 and X-Mozilla-Keys, and Takeout's X-Gmail-Labels. A sender can write
  * those too, so only the first of each counts, and only before Received and X-UID, unless the From line is Thunderbird's.
- * The first message of a file is none if it has X-IMAP with its numbers; it holds the program's own data.
+ * The first message of a file is none if it has X-IMAP with its numbers before any Received; it holds the program's own data.
  *
  * A pure parser over whatever comes: it holds one line at most, of LOOK_BYTES; longer lines pass through. It reads ahead through
  * a callback: a few kilobytes for each doubtful From line and for each Content-Length.

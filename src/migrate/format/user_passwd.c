@@ -192,8 +192,17 @@ static bool is_shadow(struct ph_bytes after_password)
 
 static void read_shadow(struct ph_user_entry *entry, struct ph_bytes rest, uint64_t today)
 {
-    for (unsigned i = 0; i < 5; i++) {
-        (void)ph_account_text_take(&rest, ':');
+    enum { CHANGED, MINIMUM, MAXIMUM, WARNING, INACTIVE, FIELDS };
+    uint64_t days[FIELDS];
+    for (unsigned i = 0; i < FIELDS; i++) {
+        if (!ph_bytes_to_u64(ph_account_text_take(&rest, ':'), &days[i]) || days[i] > today) {
+            days[i] = today + 1; /* no limit */
+        }
+    }
+    /* PAM refuses an account whose password has been expired for the inactivity period. */
+    if (days[CHANGED] > 0 && days[CHANGED] + days[MAXIMUM] + days[INACTIVE] < today) {
+        entry->has_suspended = true;
+        entry->is_suspended = true;
     }
     uint64_t expiry_day = 0;
     if (ph_bytes_to_u64(ph_account_text_take(&rest, ':'), &expiry_day) && expiry_day > 0) {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores, reads and activates a user's Sieve scripts. */
+#include "account/account_state.h"
 #include "admin/operations/mail/sieve-private.h"
+#include "auth/credential/valid_after.h"
 #include "base/local.h"
 #include "base/text/small_file.h"
 #include "base/utf8.h"
@@ -185,6 +187,15 @@ int ph_op_sieve_put(struct ph_operation *op)
     return store(op, user, name, text, has_flag(op, "activate"));
 }
 
+/* Tests whether USER has left or is locked down. The old server may still have a script that those commands deactivated. */
+static bool has_lost_access(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    return ph_account_state_get(states, PH_ACCOUNT_CLOSED, user, NULL, NULL) ||
+           (ph_account_state_get(states, PH_ACCOUNT_SUSPENDED, user, NULL, NULL) &&
+            ph_valid_after_get(op->admin->accounts, user) != 0);
+}
+
 /* Stores a script of another server. Without "replace", neither an existing script nor the choice of the active one changes. */
 int ph_op_import_script(struct ph_operation *op)
 {
@@ -199,7 +210,8 @@ int ph_op_import_script(struct ph_operation *op)
     }
     PH_TRY(result);
     PH_TRY(list_scripts(op, user, &list));
-    const bool replaces = has_flag(op, "replace");
+    const bool is_frozen = !has_flag(op, "restores") && has_lost_access(op, user);
+    const bool replaces = has_flag(op, "replace") && !is_frozen;
     struct ph_script_info ours = {0};
     struct ph_bytes our_text = {0};
     const bool exists = ph_script_list_find(&list, name) != NULL;
@@ -215,7 +227,8 @@ int ph_op_import_script(struct ph_operation *op)
         return result;
     }
     return store(op, user, name, text,
-                 has_flag(op, "activate") && (replaces || ph_script_list_active(&list) == NULL));
+                 has_flag(op, "activate") && !is_frozen &&
+                     (replaces || ph_script_list_active(&list) == NULL));
 }
 
 int ph_op_sieve_get(struct ph_operation *op)

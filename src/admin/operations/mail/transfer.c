@@ -291,7 +291,7 @@ static int read_scripts(struct transfer *transfer, const char *path, struct ph_s
     struct ph_script_mailboxes mailboxes = {ph_source_folder_names(source), ph_account_import_target(store),
                                             store->separator, ph_script_import_receiver(&scripts)};
     const struct ph_script_receiver receiver = ph_script_mailboxes_receiver(&mailboxes);
-    result = result == PH_OK ? ph_source_scripts_read(path, &receiver, op->err) : result;
+    result = result == PH_OK ? ph_source_scripts_read(path, &receiver, &(bool){false}, op->err) : result;
     json_object_set_new(op->result, "scripts", json_integer((json_int_t)json_array_size(scripts.scripts)));
     json_decref(scripts.scripts);
     return result;

@@ -218,8 +218,10 @@ static void print_script(const struct account *account, const json_t *script)
     printf(": %s%s\n",
            strcmp(state, "present") == 0 ? "already imported"
            : strcmp(state, "kept") == 0  ? "not imported; the different script of that name is kept"
-           : is_dry(account->run)        ? "to import"
-                                         : "imported",
+           : strcmp(state, "deactivated") == 0
+               ? (is_dry(account->run) ? "to deactivate" : "deactivated, as at the source")
+           : is_dry(account->run) ? "to import"
+                                  : "imported",
            json_is_true(json_object_get(script, "active")) ? ", active" : "");
 }
 
@@ -244,8 +246,12 @@ static int import_scripts(struct account *account, struct ph_source *source, con
                                             account->store.separator, ph_script_import_receiver(&import)};
     const struct ph_script_receiver receiver = ph_script_mailboxes_receiver(&mailboxes);
     json_object_set_new(account->result, "scripts", import.scripts);
-    int result = remote == NULL ? ph_source_scripts_read(path, &receiver, err)
-                                : ph_source_scripts_fetch(remote, run->sieve_port, &receiver, err);
+    bool is_off = false;
+    int result = remote == NULL ? ph_source_scripts_read(path, &receiver, &is_off, err)
+                                : ph_source_scripts_fetch(remote, run->sieve_port, &receiver, &is_off, err);
+    if (result == PH_OK && is_off && (import.replaces || is_comparing(run))) {
+        result = ph_script_import_deactivate(&import, err);
+    }
     for (size_t i = 0;
          !ph_cli_has(run->call, PH_CLI_JSON) && !is_comparing(run) && i < json_array_size(import.scripts);
          i++) {

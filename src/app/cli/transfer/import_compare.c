@@ -605,10 +605,19 @@ void ph_cli_compare_end(struct ph_cli_comparison *comparison, const json_t *scri
         ph_cli_compare_note(comparison, "scripts", NULL, "not compared; add --sieve-port 4190");
     }
     for (size_t i = 0; i < json_array_size(scripts); i++) {
-        const struct ph_bytes state = ph_json_bytes(json_array_get(scripts, i), "state");
-        if (!ph_bytes_eq(state, PH_BYTES("present"))) {
-            report(comparison, ph_bytes_eq(state, PH_BYTES("kept")) ? "different" : "missing", "script", NULL,
-                   NULL, json_string_value(json_object_get(json_array_get(scripts, i), "name")));
+        const json_t *script = json_array_get(scripts, i);
+        const struct ph_bytes state = ph_json_bytes(script, "state");
+        const bool is_present = ph_bytes_eq(state, PH_BYTES("present"));
+        const bool is_off_here = is_present && json_is_true(json_object_get(script, "active_at_source")) &&
+                                 !json_is_true(json_object_get(script, "active"));
+        char text[600];
+        (void)snprintf(text, sizeof text, "%.500s%s", json_string_value(json_object_get(script, "name")),
+                       is_off_here                                   ? ", active only at the source"
+                       : ph_bytes_eq(state, PH_BYTES("deactivated")) ? ", active only here"
+                                                                     : "");
+        if (!is_present || is_off_here) {
+            report(comparison, ph_bytes_eq(state, PH_BYTES("imported")) ? "missing" : "different", "script",
+                   NULL, NULL, text);
         }
     }
     const bool is_equal = comparison->differences == 0 && problems == 0;
