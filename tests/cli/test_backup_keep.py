@@ -62,7 +62,7 @@ def test_wrong_usage_changes_nothing(offline: Store) -> None:
     for words in ("--keep 0", "--keep -1", "--keep=", "--keep 100001", "--prune", "--list --keep 1", "--verify --prune --keep 1",
                   "--full --verify", "--full --list", "--domain example.org --prune --keep 1", "--encryption-key key"):
         assert offline.code("backup", path, *words.split()) == 64, words
-    for words in ("--mailbox INBOX", "--domain example.org --no-keep-revocations", "--domain example.org --accept-incomplete"):
+    for words in ("--mailbox INBOX", "--domain example.org --no-keep-revocations", "--domain example.org --to other"):
         assert offline.code("restore", path, *words.split()) == 64, words
     assert offline.code("backup", path, "--list") == offline.code("backup", path, "--prune", "--keep", 1) == 67
     assert not path.exists()

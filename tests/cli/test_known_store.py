@@ -159,6 +159,40 @@ def test_a_copy_from_before_a_command_without_a_server_is_older(site):
     assert "has an older state" in refusal(site, "serve")
 
 
+def test_a_restored_store_is_recorded_before_its_first_start(site):
+    site.cli("backup", site.directory / "backup")
+    older = copy_store(site, "older")
+    site.cli("restore", site.directory / "backup", "--force")
+    volume = site.data_dir.rename(site.directory / "volume")
+    site.data_dir.mkdir(mode=0o700)
+    assert "lost its store" in refusal(site, "domain", "add", "example.org")
+    site.cli("--set", "store.check_identity=false", "domain", "add", "example.org")
+    assert "has another store" in refusal(site, "serve")
+    shutil.rmtree(site.data_dir)
+    older.rename(site.data_dir)
+    assert "has an older state" in refusal(site, "serve")
+    shutil.rmtree(site.data_dir)
+    volume.rename(site.data_dir)
+    assert messages(site.start()) == 1
+
+
+def test_a_restore_with_another_data_dir_does_not_displace_the_site(site):
+    site.cli("backup", site.directory / "backup")
+    site.cli("--set", f"data_dir={site.directory / 'drill'}", "restore", site.directory / "backup")
+    assert messages(site.start()) == 1
+
+
+def test_no_store_is_created_in_place_of_a_migrated_one(site):
+    with contextlib.closing(Store(SETTINGS | {"compatibility_level": 4})) as target:
+        site.cli("store", "migrate", "--to", target.config_path)
+        shutil.rmtree(site.data_dir)
+        site.data_dir.mkdir(mode=0o700)
+        for words in (["serve"], ["domain", "add", "example.org"]):
+            assert "lost its store" in refusal(site, *words)
+        shutil.copytree(target.data_dir, site.data_dir, dirs_exist_ok=True)
+    assert messages(site.start()) == 1
+
+
 def test_schema_restored_saves_mail_that_only_the_record_shows_as_lost(site):
     older = copy_store(site, "older")
     assert send(site.start()) == 250

@@ -2,11 +2,14 @@
 """A site restore names the access that it gives back, and can keep the revocations and the newer mail of the replaced store."""
 
 import contextlib
+import fcntl
 import itertools
 import json
+import os
 import shutil
 import signal
 import sqlite3
+import subprocess
 
 import pytest
 from conftest import Store
@@ -478,6 +481,39 @@ def test_a_repeated_import_recognizes_restored_mail(site, tmp_path, is_whole):
         site.run("restore", site.backups / "all", "--user", ANN)
     site.run("import", ANN, tmp_path)
     assert site.inbox(ANN) == ["imported"]
+
+
+def run_together(site, *commands):
+    """Holds the lock of restores until each command waits for it."""
+    server = site.server
+    with contextlib.ExitStack() as running:
+        lock = os.open(server.data_dir, os.O_RDONLY)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            processes = [running.enter_context(subprocess.Popen([*server.prefix, server.binary, "--config", server.config_path, *words],
+                                                                stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)) for words in commands]
+            assert all(b"waiting for another restore" in process.stderr.readline() for process in processes)
+        finally:
+            os.close(lock)
+        for process in processes:
+            errors = process.communicate(timeout=60)[1]
+            assert process.returncode == 0, errors
+
+
+def test_restores_and_recoveries_that_start_together_add_mail_once(site):
+    site.add(ANN)
+    first = backup(site)
+    subjects = [f"message {number}" for number in range(10)]
+    assert {site.receive(ANN, subject) for subject in subjects} == {250}
+    backup(site)
+    site.server.stop()
+    whole = "restore", site.backups / "all", "--force", "--generation", first
+    replaced = site.json(*whole)["previous_store"]
+    run_together(site, whole, whole)
+    site.server.start()
+    run_together(site, ("restore", site.backups / "all", "--user", ANN), ("restore", site.backups / "all", "--domain", DOMAIN),
+                 ("mirror", "recover", replaced))
+    assert site.inbox(ANN) == subjects
 
 
 def test_a_store_of_a_recovered_series_adds_nothing_later(site):

@@ -425,6 +425,9 @@ class Run(Observer):
 
     def run_restore(self):
         self.interrupted("restore", self.site.backups, *RESTORE_OPTIONS)
+        if self.seed.target.endswith("_segment") and self.seed.fault in ("missing", "empty") and self.seed.step == 0:
+            is_unfinished = (self.site.root / DATA / "restore-unfinished").exists()
+            self.require(not is_unfinished, "destroyed", f"a lost segment has left the restore unfinished: {self.result}")
 
     def run_recover(self):
         site = self.site

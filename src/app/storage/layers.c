@@ -167,6 +167,7 @@ static int open_segments(struct ph_layers *layers, struct ph_error *err)
         .data_directory = layers->config->root->data_dir,
         .find_last_stored = find_last_stored,
         .is_older = ph_store_record_is_ahead(layers->overruled, layers->db),
+        .is_final = layers->config->is_side_store,
         .log_disk_holders = ph_disk_holders_log,
     };
     int result = ph_segment_store_open(&options, layers->db, &layers->blobs, err);

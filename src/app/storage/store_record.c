@@ -27,7 +27,7 @@ enum { IDENTITY_BYTES = (2 * PH_STANDBY_IDENTITY_BYTES) + 1, FILE_BYTES = PATH_M
 
 struct content {
     char text[FILE_BYTES];
-    struct ph_bytes identity; /* empty: any store is accepted */
+    struct ph_bytes identity; /* empty: any store is accepted, and a missing one too unless data_dir is set */
     uint64_t mark;
     struct ph_bytes data_dir;
 };
@@ -36,6 +36,7 @@ struct ph_store_record {
     char *path;
     int fd;
     bool is_of_server;
+    bool accepts_any; /* a write may name another store */
 };
 
 /* Under systemd, /etc is read-only. A container has no SYSTEM_DIRECTORY, and its configuration is on the volume. */
@@ -80,7 +81,7 @@ int ph_store_record_open(const char *config_path, uid_t owner, struct ph_store_r
         (void)!fchown(fd, owner, (gid_t)-1);
     }
     *out_record = ph_alloc(sizeof **out_record);
-    **out_record = (struct ph_store_record){ph_strdup(path), fd, true};
+    **out_record = (struct ph_store_record){ph_strdup(path), fd, true, true};
     return PH_OK;
 }
 
@@ -187,12 +188,12 @@ int ph_store_record_check(const struct ph_store_record *record, struct ph_db *db
         return PH_OK;
     }
     PH_TRY(read_content(record, &content, err));
-    if (content.identity.len == 0) {
+    if (content.identity.len == 0 && (db != NULL || content.data_dir.len == 0)) {
         return PH_OK;
     }
     PH_TRY(ph_store_record_check_unused(record, data_dir, err));
     PH_TRY(db != NULL ? format_identity(db, found, err) : PH_OK);
-    if (!ph_bytes_eq(content.identity, ph_bytes_str(found))) {
+    if (db == NULL || !ph_bytes_eq(content.identity, ph_bytes_str(found))) {
         return ph_fail(
             err, PH_EUNAVAILABLE,
             "%.60s has %s: mount the site's volume or restore a backup; to start anyway, remove %.90s",
@@ -230,8 +231,8 @@ int ph_store_record_write(struct ph_store_record *record, struct ph_db *db, cons
     }
     PH_TRY(read_content(record, &content, err));
     PH_TRY(format_identity(db, identity, err));
-    if (!record->is_of_server && !ph_bytes_eq(content.identity, ph_bytes_str(identity))) {
-        return PH_OK; /* the command has emptied the record, or given the store another identity */
+    if (!record->accepts_any && !ph_bytes_eq(content.identity, ph_bytes_str(identity))) {
+        return PH_OK; /* the command has cleared the identity, or given the store another identity */
     }
     PH_LOCAL_BUF(text, SIZE_MAX);
     ph_buf_printf(&text, "%s\n%llu\n%s\n", identity, (unsigned long long)raise_mark(db, content.mark),
@@ -245,12 +246,24 @@ int ph_store_record_write(struct ph_store_record *record, struct ph_db *db, cons
     return PH_OK;
 }
 
-void ph_store_record_forget(const char *config_path)
+int ph_store_record_replace(struct ph_store_record *record, struct ph_db *db, const char *data_dir,
+                            struct ph_error *err)
+{
+    record->accepts_any = true;
+    return ph_store_record_write(record, db, data_dir, err);
+}
+
+/* The mark stays, so that the next one is higher even if the clock has gone back. */
+void ph_store_record_forget(const char *config_path, const char *data_dir)
 {
     PH_LOCAL_HEAP char *path = choose_path(config_path);
-    const int fd = open_file(path, O_WRONLY);
+    const int fd = open_file(path, O_RDWR);
+    struct content content;
+    if (fd >= 0 && read_content(&(struct ph_store_record){path, fd}, &content, NULL) == PH_OK) {
+        (void)(ftruncate(fd, 0) == 0 &&
+               dprintf(fd, "\n%llu\n%s\n", (unsigned long long)content.mark, data_dir) > 0 && fsync(fd) == 0);
+    }
     if (fd >= 0) {
-        (void)(ftruncate(fd, 0) == 0 && fsync(fd) == 0);
         close(fd);
     }
 }

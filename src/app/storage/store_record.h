@@ -35,7 +35,12 @@ int ph_store_record_check(const struct ph_store_record *record, struct ph_db *db
 int ph_store_record_write(struct ph_store_record *record, struct ph_db *db, const char *data_dir,
                           struct ph_error *err) PH_MUST_USE;
 
-/* Empties the record, for a command that replaces the site's store. If that fails, the server's error names the file. */
-void ph_store_record_forget(const char *config_path);
+/* The same for a command that has made DB the site's store. */
+int ph_store_record_replace(struct ph_store_record *record, struct ph_db *db, const char *data_dir,
+                            struct ph_error *err) PH_MUST_USE;
+
+/* Lets an existing record admit any store, but not a missing one. It is for a command that replaces the site's store in DATA_DIR. If
+ * that fails, the server's error names the file. */
+void ph_store_record_forget(const char *config_path, const char *data_dir);
 
 #endif

@@ -356,7 +356,12 @@ int ph_segment_open_blobs(struct ph_blob_store *base, struct ph_blob_reader *con
     return result;
 }
 
-/* The segment that READER's blob lies in, wherever it was moved meanwhile. PH_EUNAVAILABLE and *OUT_IS_AWAY: it is
+static int away_class(const struct ph_segment_store *store)
+{
+    return store->options.is_final ? PH_ECORRUPT : PH_EUNAVAILABLE;
+}
+
+/* The segment that READER's blob lies in, wherever it was moved meanwhile. away_class() and *OUT_IS_AWAY: it is
  * missing. */
 static int hold_place(struct ph_segment_store *store, struct ph_blob_reader *reader,
                       struct ph_segment_file **out_file, bool *out_is_away, struct ph_error *err)
@@ -374,7 +379,7 @@ static int hold_place(struct ph_segment_store *store, struct ph_blob_reader *rea
         }
         if (now.segment == place.segment) {
             *out_is_away = true;
-            return fail(err, PH_EUNAVAILABLE, &reader->id.uuid, &place, "the segment is missing");
+            return fail(err, away_class(store), &reader->id.uuid, &place, "the segment is missing");
         }
         set_place(reader->place, &now);
         free(reader->held); /* the record is verified again at its new place */
@@ -436,9 +441,9 @@ static int read_at_place(struct ph_segment_store *store, struct ph_blob_reader *
     ph_buf_fini(&source.head);
     *out_is_damaged = result == PH_ECORRUPT || source.has_io_error;
     /* What is damaged stays so; what is cut off may come back with its file. */
-    return source.is_cut_off && result == PH_ECORRUPT
-               ? fail(err, PH_EUNAVAILABLE, source.id, &place, "the segment is truncated before this record")
-               : result;
+    return source.is_cut_off && result == PH_ECORRUPT ? fail(err, away_class(store), source.id, &place,
+                                                             "the segment is truncated before this record")
+                                                      : result;
 }
 
 int ph_segment_read_blob(struct ph_blob_store *base, struct ph_blob_reader *reader, size_t len,
@@ -525,5 +530,7 @@ int ph_segment_look_blob(struct ph_blob_store *base, struct ph_blob_reader *read
     }
     struct ph_segment_look seen;
     const int result = ph_segment_store_verify(base, &reader->id.uuid, false, &seen, err);
-    return result == PH_ECORRUPT && seen.is_away ? ph_fail(err, PH_EUNAVAILABLE, "%s", err->text) : result;
+    return result == PH_ECORRUPT && seen.is_away
+               ? ph_fail(err, away_class((struct ph_segment_store *)base), "%s", err->text)
+               : result;
 }

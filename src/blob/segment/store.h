@@ -43,6 +43,7 @@ struct ph_segment_options {
     /* Finds the last message that was reported as stored, from a source outside the database. May be NULL. */
     bool (*find_last_stored)(const char *data_directory, struct ph_uuid *out_message);
     bool is_older; /* the caller knows that the database has lost commits */
+    bool is_final; /* a missing or truncated segment cannot return, so reading it gives PH_ECORRUPT */
 };
 
 /* Becomes the database's companion. A segment that is missing does not hinder it. PH_EINVALID: one was written by a

@@ -176,19 +176,26 @@ int ph_backup_verify(const char *directory, const char *generation,
  * compared with its digest on the way, and the database is put there last: what was interrupted is no store, and may be
  * begun again. Files belong to TARGET's owner where root restores. history/ is restored
  * too, site.json is not. */
-int ph_backup_restore(const char *directory, const char *generation, const char *target,
+int ph_backup_restore(const char *directory, const char *generation, const char *target, unsigned flags,
                       struct ph_backup_counts *out_counts, struct ph_error *err) PH_MUST_USE;
-/* The same without history/. */
-int ph_backup_restore_store(const char *directory, const char *generation, const char *target,
-                            struct ph_backup_counts *out_counts, struct ph_error *err) PH_MUST_USE;
+enum {
+    PH_BACKUP_STORE_ONLY = 1,     /* omit history/ */
+    PH_BACKUP_ACCEPTS_DAMAGE = 2, /* copy damaged segments as they are, and omit missing ones */
+};
 
 /* A restored copy still has to be released (migrate/store/migration.h), which also skips its numbers. Until the caller notes that,
  * TARGET holds the directory releasing-GENERATION. */
 bool ph_backup_needs_release(const char *target, const char *generation);
 int ph_backup_note_release(const char *target, const char *generation, struct ph_error *err) PH_MUST_USE;
 
-/* Reads the files that a restore of GENERATION needs, and fails with the first that is missing or damaged. */
-int ph_backup_check(const char *directory, const char *generation, bool is_store_only,
+struct ph_backup_bad_files {
+    uint64_t segments; /* that are missing or differ from the manifest */
+    bool has_other;    /* the same for the history and site.json */
+};
+
+/* Reads the files of GENERATION, and fails with the first that is missing or damaged. If OUT_DAMAGE is not NULL, only the manifest and
+ * the database must be intact. */
+int ph_backup_check(const char *directory, const char *generation, struct ph_backup_bad_files *out_damage,
                     struct ph_error *err) PH_MUST_USE;
 
 /* Keeps DIRECTORY from being pruned until the returned descriptor is closed; waits for a prune in progress. Returns -1 if

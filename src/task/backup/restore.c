@@ -16,6 +16,11 @@
 #include "db/sqlite/sqlite.h"
 #include "task/backup/backup-private.h"
 
+static bool is_segment(const json_t *file)
+{
+    return ph_bytes_starts(ph_bytes_str(ph_backup_text(file, "as")), PH_BYTES("segments/"));
+}
+
 /* ---- Verifying ---- */
 
 struct verification {
@@ -116,7 +121,7 @@ static int verify_files(struct verification *v, const char *generation, const js
         }
         if (strcmp(as, PH_BACKUP_DATABASE) == 0) {
             database = file;
-        } else if (ph_bytes_starts(ph_bytes_str(as), PH_BYTES("segments/"))) {
+        } else if (is_segment(file)) {
             struct ph_backup_segment segment = {.number =
                                                     (uint32_t)strtoul(as + strlen("segments/"), NULL, 10),
                                                 .needs_check = json_object_get(v->checked, path) == NULL};
@@ -197,18 +202,38 @@ static int compare(const char *path, const json_t *file, const struct ph_backup_
                          ph_backup_path_end(path));
 }
 
-int ph_backup_check(const char *directory, const char *generation, bool is_store_only, struct ph_error *err)
+/* Reports whether RESULT means that FILE is a segment whose SOURCE is damaged or missing. */
+static bool is_lost_segment(const json_t *file, const char *source, int result)
+{
+    return is_segment(file) &&
+           (result == PH_ECORRUPT || (result == PH_ENOTFOUND && access(source, F_OK) != 0));
+}
+
+int ph_backup_check(const char *directory, const char *generation, struct ph_backup_bad_files *out_damage,
+                    struct ph_error *err)
 {
     json_t *manifest = NULL;
     const int hold = ph_backup_hold(directory);
     int result = ph_backup_read_manifest(directory, generation, &manifest, err);
-    for (size_t i = 0; result == PH_OK && i < count_entries(manifest, is_store_only); i++) {
+    for (size_t i = 0; result == PH_OK && i < count_entries(manifest, false); i++) {
         const json_t *file = ph_backup_manifest_entry(manifest, i);
         struct ph_backup_path path;
         struct ph_backup_file found = {0};
         result = ph_backup_join(&path, err, directory, ph_backup_text(file, "path"));
         result = result == PH_OK ? ph_backup_digest(path.text, 0, &found, err) : result;
         result = result == PH_OK ? compare(path.text, file, &found, err) : result;
+        if (out_damage != NULL && result != PH_OK && i >= count_entries(manifest, true)) {
+            out_damage->has_other = true;
+            result = PH_OK;
+        } else if (is_lost_segment(file, path.text, result)) {
+            if (out_damage == NULL) {
+                result =
+                    ph_fail(err, result, "%.180s; --accept-incomplete restores the intact mail", err->text);
+            } else {
+                out_damage->segments++;
+                result = PH_OK;
+            }
+        }
     }
     ph_backup_unhold(hold);
     json_decref(manifest);
@@ -226,7 +251,7 @@ struct restoration {
     struct ph_backup_counts *counts;
     struct ph_error *err;
     struct stat owner;
-    bool is_store_only;
+    unsigned flags;
     bool is_copy;
     bool has_history; /* its directory was made */
 };
@@ -301,7 +326,13 @@ static int restore_file(struct restoration *r, const json_t *file, const char *a
         result = ph_backup_extract(source.text, file, target.text, &found, r->err);
     }
     result = result == PH_OK ? compare(source.text, file, &found, r->err) : result;
-    bool was_open = ph_bytes_starts(ph_bytes_str(as), PH_BYTES("segments/")) &&
+    if ((r->flags & PH_BACKUP_ACCEPTS_DAMAGE) != 0 && is_lost_segment(file, source.text, result)) {
+        if (result == PH_ENOTFOUND) {
+            return PH_OK;
+        }
+        result = PH_OK;
+    }
+    bool was_open = is_segment(file) &&
                     ph_bytes_starts(ph_bytes_str(ph_backup_text(file, "path")), PH_BYTES("generations/"));
     if (result == PH_OK && was_open && found.octets >= PH_SEGMENT_HEADER_BYTES) {
         result = make_other(r, target.text, as);
@@ -380,7 +411,8 @@ static int restore_files(struct restoration *r, const json_t *manifest)
     char in_mark[32];
     snprintf(in_mark, sizeof in_mark, "%s/%s", MARK, DATABASE);
     int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < count_entries(manifest, r->is_store_only); i++) {
+    for (size_t i = 0; result == PH_OK && i < count_entries(manifest, (r->flags & PH_BACKUP_STORE_ONLY) != 0);
+         i++) {
         const json_t *file = ph_backup_manifest_entry(manifest, i);
         const char *as = ph_backup_text(file, "as");
         if (ph_backup_is_history(as) && !r->has_history) {
@@ -420,17 +452,10 @@ static int restore(struct restoration *r, const char *generation)
     return result;
 }
 
-int ph_backup_restore(const char *directory, const char *generation, const char *target,
+int ph_backup_restore(const char *directory, const char *generation, const char *target, unsigned flags,
                       struct ph_backup_counts *out_counts, struct ph_error *err)
 {
-    struct restoration r = {.directory = directory, .target = target, .counts = out_counts, .err = err};
-    return restore(&r, generation);
-}
-
-int ph_backup_restore_store(const char *directory, const char *generation, const char *target,
-                            struct ph_backup_counts *out_counts, struct ph_error *err)
-{
     struct restoration r = {
-        .directory = directory, .target = target, .counts = out_counts, .err = err, .is_store_only = true};
+        .directory = directory, .target = target, .counts = out_counts, .err = err, .flags = flags};
     return restore(&r, generation);
 }

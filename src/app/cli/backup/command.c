@@ -210,8 +210,8 @@ int ph_cli_restore(const struct ph_cli_call *call)
         return call->name_count == 0 ? ph_cli_restore_whole(call)
                                      : refuse(call, "restore takes one --user or one --domain");
     }
-    if (ph_cli_has(call, PH_CLI_TO) || ph_cli_has(call, PH_CLI_ACCEPT_INCOMPLETE)) {
-        return refuse(call, "--to and --accept-incomplete cannot be used with --user or --domain");
+    if (ph_cli_has(call, PH_CLI_TO)) {
+        return refuse(call, "--to cannot be used with --user or --domain");
     }
     return ph_cli_restore_live(call);
 }

@@ -15,6 +15,7 @@
 #include "app/command/check_config.h"
 #include "app/command/terminal.h"
 #include "base/json.h"
+#include "base/local.h"
 
 struct command {
     const struct ph_cli_call *call;
@@ -99,6 +100,7 @@ static int run(struct command *c)
                                                        &canonical, &c->err);
     *(domain != NULL ? &c->options.domain : &c->options.user) = ph_arena_strdup(&c->arena, canonical);
     c->options.generation = generation;
+    PH_LOCAL(ph_restore_unlock) const int lock = ph_restore_lock(c->call, c->config->root->data_dir);
     const int hold = ph_backup_hold(c->call->words[0]);
     result = result == PH_OK ? ph_cli_backup_generation(c->call, generation, &c->err) : result;
     result = result == PH_OK ? restore(c) : result;

@@ -82,8 +82,9 @@ static int unpack(struct filling *f, int data_dir)
         (geteuid() == 0 && lchown(f->unpacked, owner.st_uid, owner.st_gid) != 0)) {
         return ph_fail_errno(f->err, ph_error_class_of_errno(errno), errno, "%.180s", f->unpacked);
     }
-    return (ph_cli_has(f->call, PH_CLI_ACCEPT_INCOMPLETE) ? ph_backup_restore_store : ph_backup_restore)(
-        f->call->words[0], f->counts->generation, f->unpacked, f->counts, f->err);
+    const unsigned flags =
+        ph_cli_has(f->call, PH_CLI_ACCEPT_INCOMPLETE) ? PH_BACKUP_STORE_ONLY | PH_BACKUP_ACCEPTS_DAMAGE : 0;
+    return ph_backup_restore(f->call->words[0], f->counts->generation, f->unpacked, flags, f->counts, f->err);
 }
 
 static int open_source(struct filling *f)

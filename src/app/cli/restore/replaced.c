@@ -2,9 +2,12 @@
 #include "app/cli/restore/replaced.h"
 
 #include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -65,6 +68,24 @@ struct ending {
 
 /* ---- Opening the stores ---- */
 
+int ph_restore_lock(const struct ph_cli_call *call, const char *data_dir)
+{
+    const int fd = ph_cli_has(call, PH_CLI_DRY_RUN) ? -1 : open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        ph_terminal_printf(stderr, "posthouse: waiting for another restore, recovery or erasure in %s\n",
+                           data_dir);
+        (void)flock(fd, LOCK_EX);
+    }
+    return fd;
+}
+
+void ph_restore_unlock(const int *lock)
+{
+    if (*lock >= 0) {
+        close(*lock);
+    }
+}
+
 /* A segment that became full while the backup was made is still open in its database. The store must then write to it, so it
  * cannot be borrowed. */
 int ph_restore_open_generation(const struct ph_cli_call *call, const struct ph_config *config,
@@ -75,12 +96,14 @@ int ph_restore_open_generation(const struct ph_cli_call *call, const struct ph_c
     struct ph_config idle = *config;
     idle.root = &root;
     root.store.compact_interval_seconds = INT32_MAX / 1000; /* compaction would copy borrowed segments */
-    PH_TRY(ph_backup_unpack(call->words[0], generation, directory, true, err));
+    int (*const unpack)(const char *, const char *, const char *, bool, struct ph_error *) =
+        ph_cli_has(call, PH_CLI_ACCEPT_INCOMPLETE) ? ph_backup_unpack_damaged : ph_backup_unpack;
+    PH_TRY(unpack(call->words[0], generation, directory, true, err));
     if (ph_side_store_open(store, &idle, directory, '\0', &(struct ph_error){0}) == PH_OK) {
         return PH_OK;
     }
     PH_TRY(ph_side_store_remove(directory, err));
-    PH_TRY(ph_backup_unpack(call->words[0], generation, directory, false, err));
+    PH_TRY(unpack(call->words[0], generation, directory, false, err));
     return ph_side_store_open(store, &idle, directory, '\0', err);
 }
 
@@ -515,7 +538,7 @@ static bool keeps_revocations(const struct ph_restore_end *end)
 /* A restore that keeps nothing also ends without TMPDIR. */
 int ph_restore_check_needs(const struct ph_restore_end *end, struct ph_error *err)
 {
-    struct ph_restore_needs needs = {.is_store_only = ph_cli_has(end->call, PH_CLI_ACCEPT_INCOMPLETE),
+    struct ph_restore_needs needs = {.is_store_only = end->is_store_only,
                                      .keeps_mail = ph_cli_has(end->call, PH_CLI_KEEP_NEWER_MAIL)};
     PH_LOCAL_HEAP char *probe = NULL;
     if (end->previous != NULL && (needs.keeps_mail || keeps_revocations(end))) {

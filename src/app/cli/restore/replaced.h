@@ -17,6 +17,7 @@ struct ph_restore_end {
     const char *generation;
     const char *target;
     const char *previous; /* the directory of the store that this run replaces, or NULL */
+    bool is_store_only;   /* the history is not restored */
     bool is_resumed;      /* an earlier run may have changed the restored store */
     json_t *report;       /* gets the members for --json */
 };
@@ -33,6 +34,11 @@ void ph_restore_warn_of_unknown_access(json_t *report);
 /* Writes the audit record into the open STORE, unless CONFIG, which may be NULL, keeps none. */
 void ph_restore_audit(const struct ph_cli_call *call, const struct ph_config *config, const char *generation,
                       bool keeps_revocations, struct ph_channel *store);
+
+/* Waits for other restores and recoveries into DATA_DIR: each adds what it has found missing, so two would add it twice. Returns a
+ * descriptor that holds the lock, or -1 for a dry run and for a directory that cannot be opened. */
+int ph_restore_lock(const struct ph_cli_call *call, const char *data_dir);
+void ph_restore_unlock(const int *lock);
 
 /* Opens GENERATION of the call's backup as a temporary store in DIRECTORY. */
 int ph_restore_open_generation(const struct ph_cli_call *call, const struct ph_config *config,

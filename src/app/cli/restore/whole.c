@@ -29,6 +29,7 @@
 #include "base/json.h"
 #include "base/local.h"
 #include "base/mem.h"
+#include "base/plural.h"
 #include "db/restored.h"
 
 enum { CONFIG_BYTES_MAX = 4 << 20 };
@@ -38,6 +39,7 @@ struct restore {
     const char *directory;
     char generation[PH_BACKUP_NAME_BYTES];
     bool is_store_only;
+    struct ph_backup_bad_files damage; /* that --accept-incomplete has accepted */
     bool is_dry_run;
     struct ph_restore_key key;
     json_t *site;             /* NULL: the generation has none, or it is not wanted */
@@ -320,15 +322,25 @@ static int check_needs(struct restore *r)
                                        .present = present,
                                        .generation = r->generation,
                                        .target = r->target,
-                                       .previous = r->has_old_store ? r->target : NULL};
+                                       .previous = r->has_old_store ? r->target : NULL,
+                                       .is_store_only = r->is_store_only};
     return ph_restore_check_needs(&end, &r->err);
+}
+
+/* With --accept-incomplete, run() has read the generation. */
+static int check_generation(struct restore *r)
+{
+    return ph_cli_has(r->call, PH_CLI_ACCEPT_INCOMPLETE)
+               ? PH_OK
+               : ph_backup_check(r->directory, r->generation, NULL, &r->err);
 }
 
 static int copy_generation(struct restore *r)
 {
     PH_TRY(ph_backup_mark_unfinished(r->target, r->generation, &r->err));
-    return (r->is_store_only ? ph_backup_restore_store : ph_backup_restore)(r->directory, r->generation,
-                                                                            r->target, &r->counts, &r->err);
+    const unsigned flags = (r->is_store_only ? PH_BACKUP_STORE_ONLY : 0) |
+                           (r->damage.segments > 0 ? PH_BACKUP_ACCEPTS_DAMAGE : 0);
+    return ph_backup_restore(r->directory, r->generation, r->target, flags, &r->counts, &r->err);
 }
 
 /* Undoes a restore whose copying has failed with RESULT, and adds the outcome to its error. */
@@ -349,7 +361,7 @@ static int unpack(struct restore *r)
     PH_TRY(check_target(r));
     PH_TRY(check_moved(r));
     PH_TRY(check_needs(r));
-    PH_TRY(ph_backup_check(r->directory, r->generation, r->is_store_only, &r->err));
+    PH_TRY(check_generation(r));
     PH_TRY(make_target(r));
     PH_TRY(r->has_old_store ? set_aside(r) : PH_OK);
     const int result = r->is_dry_run ? PH_OK : copy_generation(r);
@@ -373,19 +385,48 @@ static int end_restore(struct restore *r, bool is_resumed)
     return result;
 }
 
-/* Lets the server accept the restored store. A restore --to another directory must not end the check of the site's own. */
-static void forget_store(const struct restore *r)
+/* Lets the server accept the restored store. Returns false for a restore --to another directory: the site's own stays recorded. */
+static bool forget_store(const struct restore *r)
 {
     PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
     PH_LOCAL_HEAP char *data_dir = present == NULL ? NULL : realpath(present->root->data_dir, NULL);
     PH_LOCAL_HEAP char *target = realpath(r->target, NULL);
-    if (r->config != NULL || (data_dir != NULL && target != NULL && strcmp(data_dir, target) == 0)) {
-        ph_store_record_forget(ph_cli_config_path(r->call));
+    const bool is_site =
+        r->config != NULL || (data_dir != NULL && target != NULL && strcmp(data_dir, target) == 0);
+    if (is_site) {
+        ph_store_record_forget(ph_cli_config_path(r->call),
+                               (r->config != NULL ? r->config : present)->root->data_dir);
     }
+    return is_site;
+}
+
+/* Records the restored store, so that the first start refuses any other. It is the last step, because the operator may put the
+ * previous store back after an interruption. The configuration is read without --set, which may name a test copy. */
+static void record_store(const struct restore *r)
+{
+    PH_LOCAL_BUF(problems, PH_CONFIG_PROBLEMS_MAX);
+    PH_LOCAL(ph_config_free) struct ph_config *config = NULL;
+    if (ph_config_load(&(struct ph_config_source){.path = ph_cli_config_path(r->call)}, &config, &problems,
+                       &(struct ph_error){0}) != PH_OK) {
+        return;
+    }
+    PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
+    struct ph_side_store store = {0};
+    struct ph_error err = {0};
+    if (record != NULL &&
+        (ph_side_store_open(&store, &(struct ph_config){.root = config->root, .master_key = r->key.master},
+                            r->target, '\0', &err) != PH_OK ||
+         ph_store_record_replace(record, ph_channel_admin(store.channel)->db, config->root->data_dir, &err) !=
+             PH_OK)) {
+        ph_terminal_printf(
+            stderr, "posthouse: warning: the store is not recorded until the server starts: %s\n", err.text);
+    }
+    ph_side_store_close(&store);
 }
 
 static int restore_embedded(struct restore *r)
 {
+    PH_LOCAL(ph_restore_unlock) const int lock = ph_restore_lock(r->call, r->target);
     /* After an interruption, only the steps that follow the unpacking may be left to do. */
     const bool is_resumed =
         ph_backup_is_unpacked(r->target, r->generation) || ph_backup_needs_release(r->target, r->generation);
@@ -399,12 +440,17 @@ static int restore_embedded(struct restore *r)
         (void)!ph_issued_copy(r->target, r->directory, NULL);
     }
     result = result == PH_OK ? end_restore(r, is_resumed) : result;
+    bool is_site = false;
     if (result == PH_OK && !r->is_dry_run) {
-        forget_store(r);
+        is_site = forget_store(r);
         result = ph_backup_mark_finished(r->target, &r->err);
     }
     /* After the store, because the configuration may name files in the data directory. */
-    return result == PH_OK ? restore_site(r, false) : result;
+    result = result == PH_OK ? restore_site(r, false) : result;
+    if (result == PH_OK && is_site) {
+        record_store(r);
+    }
+    return result;
 }
 
 static int restore_cassandra(struct restore *r)
@@ -414,7 +460,7 @@ static int restore_cassandra(struct restore *r)
             &r->err, PH_EINVALID,
             "--keep-revocations and --keep-newer-mail need SQLite: a restore into a keyspace replaces no store");
     }
-    PH_TRY(ph_backup_check(r->directory, r->generation, r->is_store_only, &r->err));
+    PH_TRY(check_generation(r));
     if (access(r->target, F_OK) != 0) {
         PH_TRY(ph_privileges_find(r->config, &r->owner, &r->err));
     }
@@ -460,6 +506,13 @@ static void warn_of_key(const struct restore *r)
 static void print_result(const struct restore *r)
 {
     warn_of_key(r);
+    if (r->damage.segments > 0) {
+        json_object_set_new(r->report, "damaged_segments", json_integer((json_int_t)r->damage.segments));
+        fprintf(
+            stderr,
+            "posthouse: the backup has %s: after the restore, `posthouse check --full` names the messages\n",
+            PH_PLURAL(r->damage.segments, "damaged or missing segment"));
+    }
     json_object_set_new(r->report, "data_dir", json_string(r->target));
     json_object_set_new(r->report, "omitted", json_deep_copy(json_object_get(r->site, "omitted")));
     if (!is_json(r)) {
@@ -467,7 +520,8 @@ static void print_result(const struct restore *r)
         ph_cli_backup_print_omitted(json_object_get(r->site, "omitted"), "");
     }
     if (r->is_dry_run && !is_json(r)) {
-        printf("%s is intact; nothing was changed\n", r->generation);
+        printf("%s is %s; nothing was changed\n", r->generation,
+               r->damage.segments > 0 ? "damaged" : "intact");
     } else {
         ph_cli_backup_print_counts(r->call, &r->counts, r->report);
     }
@@ -483,6 +537,10 @@ static int run(struct restore *r)
 {
     int result = ph_cli_backup_generation(r->call, r->generation, &r->err);
     result = result == PH_OK ? ph_restore_key_init(&r->key, r->call, r->generation, &r->err) : result;
+    if (result == PH_OK && ph_cli_has(r->call, PH_CLI_ACCEPT_INCOMPLETE)) {
+        result = ph_backup_check(r->directory, r->generation, &r->damage, &r->err);
+        r->is_store_only = r->damage.has_other || r->damage.segments == 0;
+    }
     if (result == PH_OK && !r->is_store_only) {
         result = ph_backup_read_site(r->directory, r->generation, r->key.cipher, &r->site, &r->err);
     }
@@ -507,7 +565,7 @@ static int run(struct restore *r)
     }
     ph_cli_restore_describe(r->call, r->generation, !is_cassandra(r), r->report);
     print_result(r);
-    return r->has_problems ? EX_DATAERR : EX_OK;
+    return r->has_problems || r->damage.segments > 0 ? EX_DATAERR : EX_OK;
 }
 
 int ph_cli_restore_whole(const struct ph_cli_call *call)
@@ -515,7 +573,6 @@ int ph_cli_restore_whole(const struct ph_cli_call *call)
     struct restore r = {
         .call = call,
         .directory = call->words[0],
-        .is_store_only = ph_cli_has(call, PH_CLI_ACCEPT_INCOMPLETE),
         .is_dry_run = ph_cli_has(call, PH_CLI_DRY_RUN),
         .target = call->values[PH_CLI_TO],
         .report = json_pack("{s:[]}", "site_files"),

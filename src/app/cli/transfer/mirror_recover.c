@@ -7,6 +7,7 @@
 
 #include "admin/recovery/recovery.h"
 #include "app/cli/output/output.h"
+#include "app/cli/restore/replaced.h"
 #include "app/cli/transfer/old_store.h"
 #include "app/cli/transfer/remote.h"
 #include "app/command/check_config.h"
@@ -169,6 +170,7 @@ static int recover(struct ph_cli_recovery *run, const struct ph_config *config, 
     struct ph_old_store old;
     struct ph_channel *live = NULL;
     struct ph_error cause = {0};
+    PH_LOCAL(ph_restore_unlock) const int lock = ph_restore_lock(run->call, config->root->data_dir);
     int result = ph_channel_open(config, &live, err);
     if (result != PH_OK) {
         return result;

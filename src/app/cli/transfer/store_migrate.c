@@ -179,8 +179,8 @@ int ph_cli_store_migrate(const struct ph_cli_call *call)
         code = json_array_size(run.pass.problems) > 0 && !run.pass.counts.is_complete ? EX_DATAERR : EX_OK;
     }
     if (code == EX_OK && run.pass.counts.is_complete) { /* either file may name the target from now on */
-        ph_store_record_forget(run.source_config->file);
-        ph_store_record_forget(run.target_config->file);
+        ph_store_record_forget(run.source_config->file, run.source_config->root->data_dir);
+        ph_store_record_forget(run.target_config->file, run.target_config->root->data_dir);
     }
     ph_channel_close(&run.pass.source);
     ph_channel_close(&run.pass.target);
