@@ -14,7 +14,7 @@ from scenario import ALICE, PASSWORD, connect_jmap, message
 from support.account import Account
 from support.imap import Client
 from support.metrics import metrics_of
-from support.releases import FIRST, RELEASES, SECOND, THIRD, release_binary
+from support.releases import FIRST, FOURTH, RELEASES, SECOND, THIRD, release_binary
 
 pytestmark = pytest.mark.long
 
@@ -204,6 +204,32 @@ def test_a_rolling_upgrade_from_a_later_release(later_release, later_binary, cas
             await_value(lambda: b"legal hold" in old.cli("user", "remove", ALICE, "--dry-run", check=False).stderr, True)
             inbox.change(old.restart(), "held")
         inbox.check(new)
+        new.cli("check", "--wait", "1", timeout=300)
+
+
+@pytest.mark.parametrize("profile", ["deferred", "lwt-free"])
+@pytest.mark.parametrize("creator", ["old", "new"])
+def test_0_3_0_keeps_working_after_each_schema_command(cassandra, profile, creator):
+    settings = cassandra.settings(profile, cassandra.new_keyspace_name())
+    inbox = Inbox()
+    with (contextlib.closing(stores.make_server(settings, release_binary(FOURTH))) as old,
+          contextlib.closing(stores.make_server(settings)) as new):
+        first = old if creator == "old" else new
+        first.cli("schema", "create", "--replication", f"{stores.DATACENTER}=1", timeout=600)
+        first.start().domain_add(ALICE.split("@")[1])
+        first.user_add(ALICE, PASSWORD)
+        inbox.change(first, "before")
+        new.cli("schema", "upgrade", timeout=300)
+        (new if creator == "old" else old).start()
+        for name, server in (("old", old), ("new", new)):
+            inbox.change(server, name)
+            inbox.check(old, new)
+
+        old.stop()
+        new.cli("schema", "finalize", timeout=300)
+        inbox.change(new, "finalized")
+        inbox.change(old.start(), "gone-back")
+        inbox.check(old, new)
         new.cli("check", "--wait", "1", timeout=300)
 
 
