@@ -152,6 +152,11 @@ static void take_answer(struct query *query, unsigned index, const struct ph_dns
         fail_attempt(attempt, answer->status, answer->reason);
         return;
     }
+    /* A late answer is not from the cache, so the server is alive, and a running check is only waiting in its backlog. */
+    if (!upstream->liveness.is_down && upstream->liveness.silent_ticks > 1 &&
+        ph_mono_ms(&ph_clock_system) - attempt->since_ms >= PH_LIVENESS_TICK_MS) {
+        upstream->liveness.silent_ticks = 1;
+    }
     /* A problem from before a restart has no state here. An answer from the cache says nothing about a server that is down. */
     if (!query->unbound->servers[index].is_down && !upstream->options->is_temporary) {
         ph_problem_clear(upstream->options->log, PH_PROBLEM_NAME_SERVER, upstream->server.name);

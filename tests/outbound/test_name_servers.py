@@ -4,6 +4,7 @@
 import contextlib
 import json
 import threading
+import time
 import types
 
 import pytest
@@ -49,6 +50,7 @@ class Scripted(Forwarder):
         elif self.fault == "slow" and name.startswith("slow.") and kind == rdatatype.MX:
             threading.Timer(3.5, super().finish_request, (request, client_address)).start()  # longer than a server takes to count as down
         elif self.fault != "silent":
+            time.sleep(0.55 if self.fault == "has a backlog" and name.startswith("d") else 0)
             super().finish_request(request, client_address)
 
 
@@ -96,6 +98,15 @@ def test_a_slow_answer_is_awaited(dns, public, forwarder, make_sink, make_sender
     assert not server.events("name-server-down")
 
 
+@pytest.mark.extended
+def test_a_server_that_answers_from_a_backlog_is_not_down(dns, forwarder, make_sink, make_sender):
+    """The check for a dead server waits behind all the lookups, for longer than a server takes to count as down."""
+    dns.publish(f"*.corp.test. A {make_sink().host}")
+    server = make_sender(dns=in_order(dns, forwarder("has a backlog"), forwarder(), dnssec="off"))
+    expect(server, domains("d", 3))
+    assert not server.events("name-server-down")
+
+
 @pytest.mark.long
 def test_an_unanswered_query_goes_to_the_next_server(dns, forwarder, make_sink, make_sender):
     dns.publish(f"example.dead. A {make_sink().host}")
@@ -136,13 +147,13 @@ def test_a_dead_first_server_is_skipped_until_it_replies(dns, forwarder, make_si
     dns.publish(f"*.corp.test. A {make_sink().host}")
     first, second = forwarder("silent"), forwarder()
     server = make_sender(dns=in_order(dns, first, second, dnssec="off"))
-    expect(server, domains("before"))
+    expect(server, domains("before", 5))
     assert [first.address in event["reason"] for event in server.events("name-server-down")] == [True]
-    expect(server, domains("during"))
+    expect(server, domains("during", 5))
     with repairing(server, "name-server", first.address):
         first.fault = None
         until(lambda: server.events("name-server-up"))
-    expect(server, domains("after"))
+    expect(server, domains("after", 5))
     assert not [name for name in first.names if "during" in name] + [name for name in second.names if "after" in name]
 
 
