@@ -92,6 +92,17 @@ def test_close_all_of_a_user(online):
     assert other.noop()[0] == "OK"
 
 
+def test_close_by_an_alias_and_warn_of_an_unknown_address(online):
+    online.add_alice()
+    online.cli("alias", "add", "ali@example.org", USER)
+    online.cli("alias", "add", "@example.org", USER)
+    session = imap_of(online)
+    assert online.json("connection", "close", "typo@example.org") == {
+        "closed": 0, "warning": "found no user with the address typo@example.org"}
+    assert online.json("connection", "close", "ali@example.org") == {"closed": 1}
+    assert session.readline() == b"* BYE Closed by the administrator\r\n"
+
+
 def test_half_a_message_is_not_stored(online):
     """Its sender is told that it has to come again."""
     online.add_alice()

@@ -191,6 +191,7 @@ def test_a_deputy_files_into_a_new_inbox_but_not_into_the_next_holders(site, com
     site.add(AL)
     site.run("deputy", "add", AL, BO)
     assert site.receive(BO, "kept") == 250
+    assert b"save the script again" in site.server.cli("sieve", "apply", BO, check=False).stdout
     site.put_script(BO, script)
     assert site.receive(BO, "confirmed") == 250
     assert (site.inbox(AL), site.inbox(BO)) == (["confirmed"], ["kept"])
@@ -219,3 +220,35 @@ def test_the_rules_of_a_users_other_addresses_are_shown_and_end_or_warn(site):
     added = warning(site, "user", "add", AL, "--invite")
     for text in (removed, added):
         assert "alias for al+hr@example.org stays" in text and "route for al+old@example.org stays" in text
+
+
+@pytest.mark.parametrize("commands, heir", [
+    ("user add ali@example.org --invite\nuser rename ali@example.org heir@example.org", "heir@example.org"),
+    pytest.param(f"user rename {CY} ali@example.org\nuser rename ali@example.org {CY}", CY, marks=pytest.mark.extended),
+    pytest.param("user add ali@example.org --invite\ndomain rename example.org new.test --yes", "ali@new.test", marks=pytest.mark.extended),
+    pytest.param("domain rename example.org new.test --yes\nuser add ali@new.test --invite", "ali@new.test", marks=pytest.mark.extended),
+], ids=["user", "back", "domain", "domain first"])
+@pytest.mark.parametrize("target", ["ali@example.org", pytest.param("ali+x@example.org", marks=pytest.mark.extended)])
+def test_a_removed_alias_leads_to_no_next_holder_who_is_renamed(site, commands, heir, target):
+    site.put_script(BO, f'redirect "{target}";')
+    run_all(site, f"user remove {AL} --yes\n{commands}")
+    assert site.receive(BO, "kept") == 250
+    assert (site.inbox(heir), site.inbox(f"bo@{heir.split('@')[1]}")) == ([], ["kept"])
+
+
+@pytest.mark.parametrize("command", [f"user leave {AL}", pytest.param(f"user leave {AL} --forward {BOSS}", marks=pytest.mark.extended),
+                                     f"user rename {AL} al2@example.org"], ids=["leave", "forward", "rename"])
+def test_grants_for_the_subaddresses_of_a_leaver_or_an_alias_end_with_the_user(site, command):
+    addresses = ["al+x@example.org", "al@second.test", "ali+x@example.org"]
+    run_all(site, "\n".join([*(f"send-as grant {one} {BO}" for one in addresses), f"send-as grant cy+x@example.org {BO}", command]))
+    user = "al2@example.org" if "rename" in command else AL
+    assert sorted(one["detail"] for one in site.json("user", "show", user)["access"] if one["kind"] == "send-as") == addresses
+    site.run("user", "remove", user, "--yes")
+    assert [one["address"] for one in site.json("send-as", "list")] == ["cy+x@example.org"]
+
+
+def test_revoking_by_an_alias_warns_that_the_share_remains(site):
+    site.run("mailbox", "grant", BO, "INBOX", AL, "lr")
+    for spelling in SPELLINGS[1:]:
+        assert f"this access remains: share {AL}" in warning(site, "mailbox", "revoke", BO, "INBOX", spelling)
+    assert warning(site, "mailbox", "revoke", BO, "INBOX", AL) == ""

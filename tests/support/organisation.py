@@ -155,7 +155,11 @@ class Organisation:
         if person.holds:
             assert "legal hold" in self.site.refusal("user", "remove", person.address)
             return f"{person.number} refused"
+        tagged = person.address.replace("@", "+grant@")
+        for other in [] if person.dn else self.staff(lambda one: one is not person and not one.dn and not one.has_left)[:1]:
+            self.site.run("send-as", "grant", tagged, other.address)
         self.site.run("user", "remove", person.address)
+        assert tagged not in self.site.run("send-as", "list"), f"a grant outlives {person.number}"
         if person.dn:
             self.slapd.delete(person.dn)
         address, person.address = person.address, None

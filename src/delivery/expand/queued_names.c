@@ -109,20 +109,34 @@ int ph_delivery_find_alias_removal(struct ph_delivery *delivery, struct ph_bytes
     if (!ph_account_state_is_used(ph_accounts_states(options->accounts), PH_ACCOUNT_HOLDERS)) {
         return PH_OK;
     }
-    struct ph_granted alias = {
-        PH_RECORD_ALIASES,
-        ph_recipient_follow_domain_aliases(options->accounts, options->subaddress_separator, address, arena),
-        PH_BYTES("")};
-    if (alias.subject.len == 0 && ph_address_canonical(address, arena, &alias.subject, NULL) != PH_OK) {
+    struct ph_bytes names[] = {
+        {0},
+        ph_recipient_follow_domain_aliases(options->accounts, options->subaddress_separator, address, arena)};
+    if (ph_address_canonical(address, arena, &names[0], NULL) != PH_OK) {
         return PH_OK;
     }
-    if (ph_recipient_is_missing(options->accounts, '\0', alias.subject)) {
-        alias.subject = ph_policy_base_address(alias.subject, options->subaddress_separator, arena);
+    const size_t count = names[1].len > 0 ? 2 : 1;
+    const bool has_tag = ph_recipient_is_missing(options->accounts, '\0', names[count - 1]);
+    uint64_t held_until_us = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct ph_former_holders former;
+        if (has_tag) {
+            names[i] = ph_policy_base_address(names[i], options->subaddress_separator, arena);
+        }
+        ph_identity_former(ph_accounts_states(options->accounts), names[i], arena, &former);
+        /* The delivery meets any other error of the lookup again. */
+        const uint64_t until_us =
+            ph_user_check(options->accounts, names[i], NULL) == PH_OK ? UINT64_MAX : former.until_us;
+        held_until_us = until_us > held_until_us ? until_us : held_until_us;
     }
-    /* The delivery meets any other error of the lookup again. */
-    return ph_user_check(options->accounts, alias.subject, NULL) == PH_OK
-               ? ph_withdrawn_get(options->accounts, &alias, out_us, err)
-               : PH_OK;
+    for (size_t i = 0; held_until_us > 0 && i < count; i++) {
+        uint64_t removed_us = 0;
+        PH_TRY(ph_withdrawn_get(options->accounts,
+                                &(struct ph_granted){PH_RECORD_ALIASES, names[i], PH_BYTES("")}, &removed_us,
+                                err));
+        *out_us = removed_us > *out_us && removed_us < held_until_us ? removed_us : *out_us;
+    }
+    return PH_OK;
 }
 
 bool ph_delivery_has_parted(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address,

@@ -26,7 +26,7 @@ int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_mes
  * PH_ENOTFOUND: that account was removed. */
 int ph_delivery_follow_address(struct ph_delivery *delivery, uint64_t at_us,
                                struct ph_bytes *address) PH_MUST_USE;
-/* Finds when ADDRESS, which a user has now, was removed as the alias of another user. *OUT_US is 0 if it never was. */
+/* Finds when ADDRESS was removed as the alias of a user, if another user has had it since. Otherwise *OUT_US is 0. */
 int ph_delivery_find_alias_removal(struct ph_delivery *delivery, struct ph_bytes address, uint64_t *out_us,
                                    struct ph_error *err) PH_MUST_USE;
 

@@ -74,6 +74,7 @@ struct expansion {
     unsigned outside_count;
     bool skips_catch_all;
     bool is_for_sender;
+    bool includes_closed;
     bool has_discard;
     struct ph_expansion_gate gate;
     struct ph_bytes restricted;
@@ -134,7 +135,8 @@ static void allow_catch_all(struct expansion *x, struct ph_bytes address)
 
 static bool is_closed(const struct expansion *x, struct ph_bytes user)
 {
-    return ph_account_state_get(ph_accounts_states(x->accounts), PH_ACCOUNT_CLOSED, user, NULL, NULL);
+    return !x->includes_closed &&
+           ph_account_state_get(ph_accounts_states(x->accounts), PH_ACCOUNT_CLOSED, user, NULL, NULL);
 }
 
 static bool can_keep(const struct expansion *x, const struct item *item)
@@ -743,6 +745,20 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
 {
     return ph_recipient_expand_for(accounts, subaddress_separator, address, (struct ph_expansion_gate){0},
                                    arena, out_targets, err);
+}
+
+struct ph_bytes ph_recipient_owner(struct ph_accounts *accounts, char subaddress_separator,
+                                   struct ph_bytes address, struct ph_arena *arena)
+{
+    const struct expansion x = {.accounts = accounts,
+                                .arena = arena,
+                                .err = &(struct ph_error){0},
+                                .separator = subaddress_separator,
+                                .skips_catch_all = true,
+                                .is_for_sender = true,
+                                .includes_closed = true};
+    struct ph_targets targets;
+    return expand(&x, address, &targets) == PH_OK ? targets.owner : PH_BYTES("");
 }
 
 int ph_recipient_expand_sender(struct ph_accounts *accounts, char subaddress_separator,

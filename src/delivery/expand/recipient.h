@@ -79,6 +79,9 @@ int ph_recipient_expand_for(struct ph_accounts *accounts, char subaddress_separa
 int ph_recipient_expand_sender(struct ph_accounts *accounts, char subaddress_separator,
                                struct ph_bytes address, struct ph_arena *arena,
                                struct ph_targets *out_targets, struct ph_error *err) PH_MUST_USE;
+/* Returns the only user to whom ADDRESS leads without a forward or a catch-all, even one who has left. Else returns nothing. */
+struct ph_bytes ph_recipient_owner(struct ph_accounts *accounts, char subaddress_separator,
+                                   struct ph_bytes address, struct ph_arena *arena);
 
 /* Reports whether the next server, which may trust us, could take the local part of ADDRESS for a source route. */
 bool ph_recipient_has_source_route(struct ph_bytes address);

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "delivery/expand/former_holders.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/filing/filing.h"
 #include "delivery/filing/folders.h"
@@ -377,6 +378,18 @@ int ph_filter_find_mailbox(struct ph_filter *filter, const struct ph_sieve_actio
         *out_place = (struct ph_folder_place){ph_arena_bytes(arena, place.owner),
                                               ph_arena_bytes(arena, place.name), place.rights};
     }
+    return result;
+}
+
+int ph_filter_check_owner(struct ph_filter *filter, const struct ph_sieve_action *action,
+                          struct ph_bytes owner, struct ph_error *err)
+{
+    struct ph_delivery *delivery = ph_delivery_new(filter->deliveries, &(struct ph_origin){0}, PH_BYTES(""));
+    const int result = ph_former_check_owner(delivery, filter->user, action, owner);
+    if (result != PH_OK) {
+        (void)ph_fail(err, result, "%s", delivery->error.text);
+    }
+    ph_delivery_free(&delivery);
     return result;
 }
 

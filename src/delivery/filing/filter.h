@@ -60,6 +60,9 @@ bool ph_filter_has_variables(const struct ph_filter *filter);
 int ph_filter_find_mailbox(struct ph_filter *filter, const struct ph_sieve_action *action,
                            struct ph_arena *arena, struct ph_folder_place *out_place,
                            struct ph_error *err) PH_MUST_USE;
+/* For a run outside a delivery: returns PH_EDENIED if OWNER, into whose mailbox ACTION files, has changed since the script was stored. */
+int ph_filter_check_owner(struct ph_filter *filter, const struct ph_sieve_action *action,
+                          struct ph_bytes owner, struct ph_error *err) PH_MUST_USE;
 
 /* Converts the :flags of a PH_SIEVE_KEEP or PH_SIEVE_FILEINTO action, and adds them to KEPT. Keywords are in ARENA. */
 void ph_filter_add_flags(const struct ph_sieve_action *action, struct ph_arena *arena,

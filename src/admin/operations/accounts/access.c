@@ -71,15 +71,15 @@ struct other_names {
     const struct ph_access_job *job;
     struct ph_access_items *items;
     struct ph_bytes tagged; /* the local part and the separator; empty without subaddresses */
+    struct ph_reference *aliases;
 };
 
 static bool leads_only_to(const struct ph_access_job *job, struct ph_bytes address)
 {
     PH_LOCAL_ARENA(arena);
-    struct ph_targets targets;
-    return ph_recipient_expand_sender(job->admin->accounts, job->admin->subaddress_separator, address, &arena,
-                                      &targets, &(struct ph_error){0}) == PH_OK &&
-           ph_bytes_eq(targets.owner, job->user);
+    return ph_bytes_eq(
+        ph_recipient_owner(job->admin->accounts, job->admin->subaddress_separator, address, &arena),
+        job->user);
 }
 
 static struct ph_access_item *add_item(const struct other_names *names, int kind, struct ph_bytes address)
@@ -121,15 +121,38 @@ static int note_mapping(const struct ph_mapping *mapping, void *ctx)
     return PH_OK;
 }
 
+static struct ph_bytes local_part_of(struct ph_bytes address)
+{
+    return ph_bytes_first(address, address.len - ph_domain_of(address).len);
+}
+
+/* Reports whether ADDRESS has the local part of the user or of an alias, apart from a tag. Only such addresses are worth a lookup. */
+static bool has_known_name(const struct other_names *names, struct ph_bytes address)
+{
+    const struct ph_access_job *job = names->job;
+    const struct ph_bytes local = local_part_of(address);
+    const struct ph_bytes base =
+        local_part_of(ph_policy_base_address(address, job->admin->subaddress_separator, job->arena));
+    struct ph_bytes known = local_part_of(job->user);
+    for (const struct ph_reference *alias = names->aliases;
+         !ph_bytes_eq(local, known) && !ph_bytes_eq(base, known); alias = alias->next) {
+        if (alias == NULL) {
+            return false;
+        }
+        known = local_part_of(alias->mapping.source);
+    }
+    return true;
+}
+
 /* The grants for an alias are among the account's own items. An item has the rule's subject and key as its places. */
-static int add_rules(const struct other_names *names, enum ph_account_state kind, struct ph_bytes local)
+static int add_rules(const struct other_names *names, enum ph_account_state kind)
 {
     const struct ph_access_job *job = names->job;
     const struct ph_rule_job rule_job = {job->admin, job->arena, job->err};
     for (const struct ph_rule *rule = ph_rules_of(job->admin->accounts, kind, PH_BYTES(""), job->arena);
          rule != NULL; rule = rule->next) {
         bool is_alias = false;
-        if (!ph_bytes_starts(rule->subject, local) || ph_bytes_eq(rule->subject, job->user) ||
+        if (!has_known_name(names, rule->subject) || ph_bytes_eq(rule->subject, job->user) ||
             !leads_only_to(job, rule->subject)) {
             continue;
         }
@@ -156,7 +179,6 @@ static int add_other_names(const struct ph_access_job *job, bool with_aliases, s
     struct ph_accounts *accounts = job->admin->accounts;
     const char separator = job->admin->subaddress_separator;
     struct other_names names = {job, items, PH_BYTES("")};
-    struct ph_reference *alias = NULL;
     struct ph_bytes local = {0};
     struct ph_bytes domain = {0};
     if (!ph_address_split(job->user, &local, &domain)) {
@@ -168,14 +190,11 @@ static int add_other_names(const struct ph_access_job *job, bool with_aliases, s
         const struct ph_mapping_search search = {.from_domain = domain, .from_prefix = names.tagged};
         PH_TRY(ph_mapping_search(accounts, &search, add_subaddress_target, &names, job->err));
     }
-    const struct ph_bytes starts[] = {ph_bytes_first(job->user, local.len + 1), names.tagged};
-    for (size_t i = 0; i < 2 && starts[i].len > 0; i++) {
-        PH_TRY(add_rules(&names, PH_RULE_SEND_AS, starts[i]));
-        PH_TRY(add_rules(&names, PH_RULE_ROUTE, starts[i]));
-    }
-    PH_TRY(with_aliases ? ph_references_find_exact(accounts, job->user, job->arena, &alias, job->err)
-                        : PH_OK);
-    for (; alias != NULL; alias = alias->next) {
+    PH_TRY(ph_references_find_exact(accounts, job->user, job->arena, &names.aliases, job->err));
+    PH_TRY(add_rules(&names, PH_RULE_SEND_AS));
+    PH_TRY(add_rules(&names, PH_RULE_ROUTE));
+    for (const struct ph_reference *alias = names.aliases; with_aliases && alias != NULL;
+         alias = alias->next) {
         const struct ph_bytes source = alias->mapping.source;
         if (alias->mapping.type == PH_MAPPING_ALIAS && !ph_bytes_starts(source, PH_BYTES("@")) &&
             ph_bytes_eq(ph_domain_of(source), domain) && !is_subaddress(&names, source)) {

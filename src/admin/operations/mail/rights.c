@@ -59,7 +59,7 @@ static int change(struct ph_operation *op, enum ph_acl_how how)
     }
     PH_TRY(result);
     PH_TRY(ph_acl_set(op->admin->mailboxes, &administrator, user, name, identifier, how, rights, op->err));
-    (void)ph_acl_is_group(identifier, &identifier);
+    const bool is_group = ph_acl_is_group(identifier, &identifier);
     if (how != PH_ACL_REMOVE || ph_bytes_starts(identifier, PH_BYTES("-")) ||
         ph_user_canonical(op->admin->accounts, identifier, &op->arena, &identifier, NULL) != PH_OK) {
         return PH_OK;
@@ -69,7 +69,12 @@ static int change(struct ph_operation *op, enum ph_acl_how how)
         ph_op_warn(op, "no user or group has this address: `mailbox rights` lists who has access");
     }
     if ((rights & PH_RIGHT_READ) != 0) {
-        ph_op_warn_of_remaining_access(op, user, identifier, name);
+        /* An ACL names no alias, so revoking by one leaves the rights of its user. */
+        const struct ph_bytes owner =
+            is_group ? PH_BYTES("")
+                     : ph_recipient_owner(op->admin->accounts, op->admin->subaddress_separator, identifier,
+                                          &op->arena);
+        ph_op_warn_of_remaining_access(op, user, owner.len > 0 ? owner : identifier, name);
     }
     return PH_OK;
 }

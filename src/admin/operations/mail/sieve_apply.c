@@ -73,6 +73,11 @@ static int find_target(struct applying *applying, const struct ph_sieve_action *
     if (action->kind != PH_SIEVE_KEEP) {
         PH_TRY(ph_filter_find_mailbox(applying->filter, action, &changes->arena, out_place, err));
     }
+    /* A script from a file means the present holders, whatever is stored under its name. */
+    if (!ph_bytes_eq(out_place->owner, changes->source.user) &&
+        (applying->script.content_bytes == 0 || strcmp(action->script_name, applying->script.name) != 0)) {
+        PH_TRY(ph_filter_check_owner(applying->filter, action, out_place->owner, err));
+    }
     return (out_place->rights & PH_RIGHT_INSERT) == 0
                ? ph_fail(err, PH_ENOTFOUND,
                          "filing stored mail into another user's mailbox needs the right i")

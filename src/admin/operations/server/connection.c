@@ -7,7 +7,9 @@
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
 #include "auth/support.h"
+#include "base/local.h"
 #include "base/mem.h"
+#include "delivery/expand/recipient.h"
 #include "net/credentials.h"
 
 enum { PAGE = 200 };
@@ -96,11 +98,22 @@ static int close_one(struct ph_operation *op, const json_t *word, unsigned *clos
         *closed += ph_pool_close_connections(op->admin->pool, id, NULL);
         return PH_OK;
     }
-    int result = find_user(op, text, &user);
-    if (result == PH_OK && user.len > 0) {
-        *closed += ph_pool_close_connections(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
+    PH_TRY(find_user(op, text, &user));
+    if (user.len == 0) {
+        return PH_OK;
     }
-    return result;
+    const char *name = ph_arena_strdup(&op->arena, user);
+    unsigned count = ph_pool_close_connections(op->admin->pool, 0, name);
+    if (count == 0) {
+        user = ph_recipient_owner(op->admin->accounts, op->admin->subaddress_separator, user, &op->arena);
+        if (user.len > 0) {
+            count = ph_pool_close_connections(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
+        } else {
+            ph_op_warn(op, ph_arena_printf(&op->arena, "found no user with the address %s", name));
+        }
+    }
+    *closed += count;
+    return PH_OK;
 }
 
 int ph_op_connection_close(struct ph_operation *op)
