@@ -90,7 +90,7 @@ static int compare_names(const void *one, const void *other)
 }
 
 /* Returns NAMES as a sorted list without duplicates. */
-static struct ph_bytes join_sorted(struct names *names)
+static struct ph_bytes join_sorted(struct names *names, struct ph_arena *arena)
 {
     PH_LOCAL_BUF(text, SIZE_MAX);
     if (names->list.count == 0) {
@@ -103,15 +103,16 @@ static struct ph_bytes join_sorted(struct names *names)
             ph_buf_bytes(&text, names->list.items[i]);
         }
     }
-    return ph_arena_bytes(names->arena, ph_buf_view(&text));
+    return ph_arena_bytes(arena, ph_buf_view(&text));
 }
 
 struct ph_bytes ph_customer_members(struct ph_accounts *accounts, struct ph_bytes name,
                                     struct ph_arena *arena)
 {
-    struct names members = {.arena = arena};
-    add_members(accounts, prefixed('#', name, arena), &members);
-    const struct ph_bytes list = join_sorted(&members);
+    PH_LOCAL_ARENA(scratch);
+    struct names members = {.arena = &scratch};
+    add_members(accounts, prefixed('#', name, &scratch), &members);
+    const struct ph_bytes list = join_sorted(&members, arena);
     ph_array_fini(&members.list);
     return list;
 }
@@ -123,11 +124,12 @@ struct ph_bytes ph_customer_domains(struct ph_accounts *accounts, struct ph_byte
     if (!ph_account_state_is_used(accounts->states, PH_DOMAIN_CUSTOMER)) {
         return domains;
     }
-    struct names all = {.arena = arena};
+    PH_LOCAL_ARENA(scratch);
+    struct names all = {.arena = &scratch};
     struct ph_buf keys = PH_BUF(SIZE_MAX);
     for (struct ph_bytes rest = domains; rest.len > 0;) {
         const struct ph_bytes domain = ph_bytes_next_word(&rest);
-        const struct ph_bytes key = ph_customer_of(accounts, domain, arena);
+        const struct ph_bytes key = ph_customer_of(accounts, domain, &scratch);
         ph_array_push(&all.list, domain);
         if (!ph_bytes_eq(key, domain) && !ph_bytes_has_word(ph_buf_view(&keys), key)) {
             ph_buf_bytes(&keys, key);
@@ -135,7 +137,7 @@ struct ph_bytes ph_customer_domains(struct ph_accounts *accounts, struct ph_byte
             add_members(accounts, key, &all);
         }
     }
-    const struct ph_bytes list = keys.len == 0 ? domains : join_sorted(&all);
+    const struct ph_bytes list = keys.len == 0 ? domains : join_sorted(&all, arena);
     ph_buf_fini(&keys);
     ph_array_fini(&all.list);
     return list;

@@ -378,6 +378,25 @@ def test_the_limits_of_a_domain_are_raised(make):
             site.run("domain", "set", DOMAIN, option, "10")
 
 
+@pytest.mark.extended
+@pytest.mark.unsanitized
+def test_the_limit_of_a_customer_with_many_domains_takes_little_memory(make):
+    def peak_kib():
+        with open(f"/proc/{site.server.process.pid}/status", encoding="ascii") as status:
+            return next(int(line.split()[1]) for line in status if line.startswith("VmHWM:"))
+
+    site, domains = make(), [f"d{number}.example" for number in range(700)]
+    (site.backups / "site.json").write_text(json.dumps({"domains": {domain: {"customer": "one"} for domain in domains}}))
+    site.run("apply", site.backups / "site.json")
+    site.add(f"ann@{domains[0]}")
+    site.add(f"bob@{domains[-1]}")
+    site.server.restart()
+    before = peak_kib()
+    site.run("domain", "set", domains[0], "--user-limit", "2")
+    assert site.run("attention").count("has reached its user limit: 2 of 2") == len(domains)
+    assert peak_kib() - before < 40 * 1024
+
+
 @pytest.mark.problem("DNS")
 def test_the_printed_records_are_published(make):
     def found():

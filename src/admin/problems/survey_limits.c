@@ -6,6 +6,7 @@
 #include "admin/account/domain_move.h"
 #include "admin/core/narrowing.h"
 #include "admin/problems/survey.h"
+#include "base/json.h"
 #include "mailbox/user/quota_total.h"
 
 enum { NEAR_PERCENT = 90, SUMS_WAIT_US = 3000 * 1000 };
@@ -35,14 +36,16 @@ static struct ph_bytes customer_domains(struct ph_survey *survey, const char *do
     return ph_customer_domains(survey->op->admin->accounts, ph_bytes_str(domain), &survey->op->arena);
 }
 
-/* LIMITED has the users of each domain. */
-static void check_users(struct ph_survey *survey, const char *domain, const json_t *limited)
+static const char *customer_of(struct ph_survey *survey, const char *domain)
 {
-    uint64_t count = 0;
-    for (struct ph_bytes rest = customer_domains(survey, domain); rest.len > 0;) {
-        const struct ph_bytes one = ph_bytes_next_word(&rest);
-        count += json_array_size(json_object_getn(limited, (const char *)one.ptr, one.len));
-    }
+    struct ph_arena *arena = &survey->op->arena;
+    return ph_arena_strdup(arena, ph_customer_of(survey->op->admin->accounts, ph_bytes_str(domain), arena));
+}
+
+/* COUNTS has the number of users of each customer. */
+static void check_users(struct ph_survey *survey, const char *domain, const json_t *counts)
+{
+    const uint64_t count = (uint64_t)ph_json_number(counts, customer_of(survey, domain));
     const uint64_t limit = limit_of(survey, domain, PH_DOMAIN_USER_LIMIT);
     if (limit == PH_DOMAIN_UNSET || count * 100 / NEAR_PERCENT < limit) {
         return;
@@ -124,7 +127,9 @@ void ph_survey_limits(struct ph_survey *survey)
     for (void *at = json_object_iter(domains); at != NULL; at = json_object_iter_next(domains, at)) {
         const char *domain = json_object_iter_key(at);
         check_rename(survey, domain);
-        if (has_quota(survey, domain) || limit_of(survey, domain, PH_DOMAIN_USER_LIMIT) != PH_DOMAIN_UNSET) {
+        if (json_object_get(limited, domain) == NULL &&
+            (has_quota(survey, domain) ||
+             limit_of(survey, domain, PH_DOMAIN_USER_LIMIT) != PH_DOMAIN_UNSET)) {
             for (struct ph_bytes rest = customer_domains(survey, domain); rest.len > 0;) {
                 const struct ph_bytes one = ph_bytes_next_word(&rest);
                 json_object_setn_new(limited, (const char *)one.ptr, one.len, json_array());
@@ -137,9 +142,15 @@ void ph_survey_limits(struct ph_survey *survey)
     int result = count == 0 ? PH_OK
                             : ph_user_list(survey->op->admin->accounts, ph_bytes_str(count == 1 ? last : ""),
                                            ph_op_group_user, limited, &err);
+    json_auto_t *counts = json_object();
+    for (void *at = json_object_iter(limited); at != NULL; at = json_object_iter_next(limited, at)) {
+        const char *customer = customer_of(survey, json_object_iter_key(at));
+        const json_int_t users = (json_int_t)json_array_size(json_object_iter_value(at));
+        json_object_set_new_nocheck(counts, customer, json_integer(ph_json_number(counts, customer) + users));
+    }
     for (void *at = json_object_iter(limited); result == PH_OK && at != NULL;
          at = json_object_iter_next(limited, at)) {
-        check_users(survey, json_object_iter_key(at), limited);
+        check_users(survey, json_object_iter_key(at), counts);
     }
     result = result == PH_OK ? check_quotas(survey, limited, &err) : result;
     if (result != PH_OK) {
