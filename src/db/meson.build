@@ -79,6 +79,7 @@ unit_tests = files(
   'cassandra/admission_test.c',
   'cassandra/cell_test.c',
   'cassandra/cql_test.c',
+  'cassandra/keyspace_test.c',
   'cassandra/replication_test.c',
   'cassandra/slices_test.c',
   'encrypted_columns_test.c',

@@ -35,6 +35,15 @@ int ph_cassandra_fail(struct ph_error *err, enum ph_cql_status status, bool is_w
     };
     int class = is_write && (status == PH_CQL_TIMEOUT || status == PH_CQL_FAILED) ? PH_EUNKNOWN_OUTCOME
                                                                                   : classes[status];
+    /* The driver reports the level only in its text. */
+    if ((status == PH_CQL_UNAVAILABLE || status == PH_CQL_TIMEOUT) &&
+        strstr(text, "consistency: EachQuorum") != NULL) {
+        const char *name = strstr(text, " in DC ");
+        return ph_fail(err, class, "%s%.60s %s: try again when every datacenter responds (%.40s)",
+                       name != NULL ? "datacenter " : "a datacenter",
+                       name != NULL ? name + strlen(" in DC ") : "",
+                       status == PH_CQL_TIMEOUT ? "timed out" : "is unreachable or has no quorum", what);
+    }
     /* Cassandra's message says what to do, so WHAT is cut first. */
     const int room = (int)sizeof err->text - (int)sizeof ": " - (int)strnlen(text, sizeof err->text);
     const int what_len = room < WHAT_BYTES_MIN ? WHAT_BYTES_MIN : room;
