@@ -36,9 +36,15 @@ spare_addresses = itertools.count(4)
 
 
 @pytest.fixture(scope="module", autouse=True)
-def s3_program():
-    """Builds it first, because a cluster's network namespace reaches no registry."""
-    s3.program()
+def s3_program(request):
+    """Builds it first if a selected test needs it, because a cluster's network namespace reaches no registry."""
+    if any("s3_service" in item.fixturenames for item in request.session.items):
+        s3.program()
+
+
+@pytest.fixture
+def s3_service(drill, tmp_path):
+    return drill.enter_context(s3.Service(tmp_path / "s3", f"{drill.cluster.datacenter('dc1').network}.{OBSERVER}"))
 
 
 @pytest.fixture
@@ -319,6 +325,8 @@ class TestDatacenters:
             assert UNSEEN in two.cli("import", users["import"], source).stderr
             for words in ["search", "--subject", "search"], ["queue", "list"], ["deleted", "list", users["purge"]]:
                 assert one.cli(*words).stderr.count(UNSEEN) == 1
+            refused = one.cli("hold", "add", users["export"], "--reason", "case 1", check=False)
+            assert refused.returncode == 69 and b"try again when every datacenter responds" in refused.stderr, refused
         for server in one, two:
             await_no_problem(server, "datacenter")
 
@@ -444,13 +452,12 @@ class TestDatacenters:
             deliver(server, dan, server.name)
             assert server.name in tokens(server, mail_load.Account(dan, PASSWORD))
 
-    def test_a_snapshot_is_restored_with_its_objects(self, drill, tmp_path):
+    def test_a_snapshot_is_restored_with_its_objects(self, drill, s3_service, tmp_path):
         [node] = drill.cluster.nodes_of("dc1")
-        service = drill.enter_context(s3.Service(tmp_path / "s3", f"{drill.cluster.datacenter('dc1').network}.{OBSERVER}"))
-        on_s3 = {"store": {"content": "s3"}, "s3": service.settings(prefix="posthouse/", timeout_ms=30000)}
+        on_s3 = {"store": {"content": "s3"}, "s3": s3_service.settings(prefix="posthouse/", timeout_ms=30000)}
         old = drill.server("dc1", **on_s3)
         site = drill.site("dc1=1,dc2=1", old)
-        (tmp_path / "rclone.conf").write_text(f"[s3]\ntype = s3\nprovider = Other\nendpoint = {service.endpoint}\n"
+        (tmp_path / "rclone.conf").write_text(f"[s3]\ntype = s3\nprovider = Other\nendpoint = {s3_service.endpoint}\n"
                                               f"access_key_id = {s3.ACCESS_KEY}\nsecret_access_key = {s3.SECRET_KEY}\n")  # fmt: skip
         shell = {"BACKUP": tmp_path / "backup", "OBJECTS": f"s3:{s3.BUCKET}/posthouse", "SAVED_OBJECTS": tmp_path / "objects",
                  "RCLONE_CONFIG": tmp_path / "rclone.conf", "TIME": today(), "AWS_CA_BUNDLE": ""}  # fmt: skip
@@ -462,12 +469,12 @@ class TestDatacenters:
             run_script(manual_scripts(heading)[0], programs(node), KEYSPACE=drill.keyspace, DATA=node.directory / "data" / "data",
                        NAME="saved", **shell)  # fmt: skip
 
-        saved_objects = set(service.objects("posthouse"))
+        saved_objects = set(s3_service.objects("posthouse"))
         for account in site.accounts:
             with pop3(old, account) as client:
                 for number in range(client.stat()[0]):
                     client.dele(number + 1)
-        wait(lambda: saved_objects - set(service.objects("posthouse")), "the objects of deleted mail are removed")
+        wait(lambda: saved_objects - set(s3_service.objects("posthouse")), "the objects of deleted mail are removed")
         old.cli("user", "lockdown", site.spare.user)
         old.cli("hold", "add", site.accounts[0].user, "--reason", "case 17")
 
