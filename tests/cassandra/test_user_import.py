@@ -53,6 +53,6 @@ def test_a_shared_keyspace_takes_only_what_james_verifies(store):
     before = exported(store)
     data = store.cli("user", "export").stdout
     store.user_remove("ida@example.org")
-    assert run_import(store, "user", data) == ({"added": 1}, {})
+    assert run_import(store, "user", data) == ({"added": 1}, {2: "a user of this name was removed or renamed, and the file adds it again"})
     assert exported(store) == before
     assert accepts(store, "ida@example.org", "long enough")
