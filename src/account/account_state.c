@@ -34,7 +34,8 @@ struct ph_account_states {
     atomic_uint_fast64_t mark;
     atomic_uint_fast64_t marks[UINT8_MAX + 1]; /* by state */
     atomic_uint_fast64_t fresh_until_us;       /* monotonic */
-    atomic_uint_fast64_t awaited_until_us;     /* monotonic; 0: nobody has waited since they were fresh */
+    atomic_uint_fast64_t awaited_until_us;     /* monotonic; the end of the wait after the last freeze */
+    atomic_uint_fast64_t beat_us;              /* monotonic; when the process was last known to run */
     struct ph_change_feed *feed;               /* NULL: no other process has the store */
     pthread_mutex_t update_lock; /* of the rest; orders each statement with its effect on `items` */
     uint64_t epoch;
@@ -379,9 +380,6 @@ static int mark_fresh(struct ph_account_states *states, uint64_t begun_us, int r
     if (result == PH_OK) {
         atomic_store(&states->fresh_until_us, begun_us + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000)));
     }
-    if (ph_account_states_are_fresh(states)) {
-        atomic_store(&states->awaited_until_us, 0);
-    }
     return result;
 }
 
@@ -390,15 +388,21 @@ bool ph_account_states_are_fresh(struct ph_account_states *states)
     return ph_mono_us(states->clock) < atomic_load(&states->fresh_until_us);
 }
 
+void ph_account_states_beat(struct ph_account_states *states)
+{
+    const uint64_t now_us = ph_mono_us(&ph_clock_system);
+    if (now_us > atomic_load(&states->beat_us) + (PH_ACCOUNT_BEAT_MS * UINT64_C(2000))) {
+        atomic_store(&states->awaited_until_us, now_us + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000)));
+    }
+    atomic_store(&states->beat_us, now_us);
+}
+
 void ph_account_states_await_fresh(struct ph_account_states *states)
 {
     enum { PAUSE_MS = 10 };
     while (states->feed != NULL && !ph_account_states_are_fresh(states)) {
-        const uint64_t now_us = ph_mono_us(&ph_clock_system);
-        uint_fast64_t until_us = 0;
-        if (!atomic_compare_exchange_strong(&states->awaited_until_us, &until_us,
-                                            now_us + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000))) &&
-            until_us <= now_us) {
+        ph_account_states_beat(states);
+        if (atomic_load(&states->awaited_until_us) <= ph_mono_us(&ph_clock_system)) {
             return;
         }
         ph_sleep_ms(PAUSE_MS);

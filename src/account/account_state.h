@@ -12,7 +12,7 @@
 #include "account/accounts.h"
 #include "account/record_kinds.h"
 
-enum { PH_ACCOUNT_POLL_MS = 1000, PH_ACCOUNT_FRESH_MS = 2 * PH_ACCOUNT_POLL_MS };
+enum { PH_ACCOUNT_POLL_MS = 1000, PH_ACCOUNT_FRESH_MS = 2 * PH_ACCOUNT_POLL_MS, PH_ACCOUNT_BEAT_MS = 300 };
 
 struct ph_account_states;
 
@@ -31,7 +31,9 @@ bool ph_account_states_need_confirming(struct ph_account_states *states);
 uint64_t ph_account_states_confirmed_us(struct ph_account_states *states);
 /* Reports whether a successful poll or load began within the last PH_ACCOUNT_FRESH_MS. */
 bool ph_account_states_are_fresh(struct ph_account_states *states);
-/* Waits for the next poll if the states are not fresh, as after a freeze. Gives up PH_ACCOUNT_FRESH_MS after the first call that found so. */
+/* Call it every PH_ACCOUNT_BEAT_MS, from a thread that never waits for the store. A longer gap means that the process was frozen. */
+void ph_account_states_beat(struct ph_account_states *states);
+/* After a freeze, waits up to PH_ACCOUNT_FRESH_MS until the states are fresh. It does not wait for a store that has stopped responding. */
 void ph_account_states_await_fresh(struct ph_account_states *states);
 
 /* Sets the function that is called after any node has set or cleared a state. It must not change a state. NULL removes it, and

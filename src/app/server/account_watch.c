@@ -51,6 +51,7 @@ struct ph_account_watch {
     struct ph_periodic *job;
     struct ph_periodic *confirmer; /* apart from the polls, which must not wait for another datacenter */
     struct ph_periodic *completer;
+    struct ph_periodic *heartbeat;
     pthread_mutex_t lock; /* of the rest */
     PH_ARRAY(struct recheck) rechecks;
 };
@@ -262,6 +263,13 @@ static int complete(void *ctx, struct ph_error *err)
     return ph_interrupted_complete(watch->admin, err);
 }
 
+static int beat(void *ctx, struct ph_error *err)
+{
+    (void)err;
+    ph_account_states_beat(ctx);
+    return PH_OK;
+}
+
 static int tick(void *ctx, struct ph_error *err)
 {
     struct ph_account_watch *watch = ctx;
@@ -315,6 +323,7 @@ static void release(struct ph_account_watch *watch)
     ph_periodic_join(watch->job);
     ph_periodic_free(&watch->confirmer);
     ph_periodic_free(&watch->completer);
+    ph_periodic_free(&watch->heartbeat);
     ph_account_states_observe(watch->states, NULL, NULL);
     ph_periodic_free(&watch->job);
     ph_support_watch_free(&watch->support);
@@ -346,12 +355,18 @@ int ph_account_watch_new(const struct ph_admin *admin, struct ph_account_watch *
         .name = "account-feed", .runs_at_start = true, .run = confirm, .ctx = watch, .log = admin->log});
     watch->completer = ph_periodic_new(&(struct ph_periodic_options){
         .name = "account-resume", .run = complete, .ctx = watch, .log = admin->log});
+    watch->heartbeat = ph_periodic_new(&(struct ph_periodic_options){.name = "account-beat",
+                                                                     .interval_ms = PH_ACCOUNT_BEAT_MS,
+                                                                     .runs_at_start = true,
+                                                                     .run = beat,
+                                                                     .ctx = watch->states});
     ph_account_states_observe(watch->states, observe, watch);
     watch->users = (struct ph_user_watch){prepare_turn, take_mark, begin_turn, end_turn, watch};
     ph_pool_watch_users(admin->pool, watch->polls ? &watch->users : NULL);
     int result = ph_periodic_start(watch->job, err);
     result = result == PH_OK && watch->polls ? ph_periodic_start(watch->confirmer, err) : result;
     result = result == PH_OK && watch->polls ? ph_periodic_start(watch->completer, err) : result;
+    result = result == PH_OK && watch->polls ? ph_periodic_start(watch->heartbeat, err) : result;
     if (result != PH_OK) {
         release(watch);
         return result;
