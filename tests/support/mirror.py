@@ -168,7 +168,9 @@ def check_switch_and_way_back(first, second):
     with imap(first) as client:
         client.select(b"INBOX")
     second.catch_up()
-    assert second.json("message", "list", ALICE) == first.json("message", "list", ALICE)
+    # The machines may run different releases, and a newer one has further members.
+    listed = [[(one["id"], one["octets"], one["date"]) for one in side.json("message", "list", ALICE)] for side in (first, second)]
+    assert listed[0] == listed[1] != []
 
 
 class Relay:
