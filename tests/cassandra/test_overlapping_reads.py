@@ -45,12 +45,15 @@ def test_the_first_search_reads_bodies_together(variant, owner, key):
     with imaplib.IMAP4(*variant.server.address("imap"), timeout=120) as client:
         client.login(owner.user, owner.password)
         client.select()
+        blocks = figures(variant.server).names.get("TEXT_BLOCK_PUT", 0)
         with Costs(variant.server).of(times=COUNT // 2) as cost:
             assert client.search(None, key, "word149")[1] == [b"150"]
     # The search starts the indexer, which reads each message too.
     assert cost.rounds < 0.75, str(cost.names)
     if not variant.is_shared:
         assert cost.names["CONTENT_GET"] <= 2, cost.names
+        # The server is shared, so the next test would count the indexer's reads.
+        until(lambda: figures(variant.server).names.get("TEXT_BLOCK_PUT", 0) > blocks)
 
 
 def test_a_jmap_search_stops_when_its_client_disconnects(kept_keyspaces, node, session):
