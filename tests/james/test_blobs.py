@@ -2,7 +2,6 @@
 """Content in a shared keyspace: James's garbage collector, deduplication, and freeing what James wrote."""
 
 import concurrent.futures
-import imaplib
 import threading
 import uuid
 
@@ -10,7 +9,7 @@ import pytest
 from james_doctor import james_findings
 from shared_keyspace import beside, new_user
 
-from support.james import James
+from support.james import James, connect_imap
 
 COLLECT = "/blobs?scope=unreferenced&expectedBlobCount=100000"
 
@@ -20,7 +19,7 @@ def mail(number, body=b"the same body\r\n"):
 
 
 def login(account):
-    client = imaplib.IMAP4(*account.server.address("imap"), timeout=120)
+    client = connect_imap(account.server)
     client.login(account.user, account.password)
     return client
 

@@ -2,7 +2,6 @@
 """The same mappings send mail to the same recipients through James and through Posthouse."""
 
 import contextlib
-import imaplib
 import json
 import re
 import smtplib
@@ -14,6 +13,7 @@ import pytest
 from james_doctor import james_findings
 from shared_keyspace import PASSWORD, beside
 
+from support.james import connect_imap
 from support.process import until
 from support.smtp_sink import Sink
 
@@ -96,12 +96,9 @@ class Site:
 
     @contextlib.contextmanager
     def logged_in(self, user):
-        client = imaplib.IMAP4(*self.james.address("imap"), timeout=120)
-        try:
+        with connect_imap(self.james) as client:
             client.login(self(user + "@{d}"), PASSWORD)
             yield client
-        finally:
-            client.shutdown()  # James sometimes closes the connection before it answers LOGOUT
 
     def create_inboxes(self):
         """James creates INBOX at the first login or delivery. Without this, a polling login races with a delivery to create it."""

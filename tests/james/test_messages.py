@@ -4,6 +4,7 @@
 import imaplib
 
 import pytest
+from support.james import connect_imap
 
 BODIES = [b"short\r\n", b"".join(b"line %07d of a body in several blob parts\r\n" % number for number in range(6000))]
 MESSAGES = [b"From: ann@example.net\r\nSubject: number %d\r\n\r\n" % number + body for number, body in enumerate(BODIES)]
@@ -17,7 +18,7 @@ def sides(request, user):
 
 
 def login(account):
-    client = imaplib.IMAP4(*account.server.address("imap"), timeout=120)
+    client = connect_imap(account.server)
     client.login(account.user, account.password)
     return client
 

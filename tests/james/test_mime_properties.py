@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """James describes mail that Posthouse stored as it describes its own, and the repairs complete older rows."""
 
-import imaplib
 import json
 
 import pytest
 from james_doctor import james_findings
 from shared_keyspace import beside, new_user
 
-from support.james import James
+from support.james import James, connect_imap
 
 PROPERTIES = (
     "bodyOctets, textualLineCount, mediaType, subType, contentId, contentDescription, contentLocation, contentMd5, "
@@ -56,7 +55,7 @@ SHAPES = [
 
 
 def login(account):
-    client = imaplib.IMAP4(*account.server.address("imap"), timeout=120)
+    client = connect_imap(account.server)
     client.login(account.user, account.password)
     return client
 

@@ -14,7 +14,7 @@ from james_doctor import james_findings
 from shared_keyspace import DOMAIN, PASSWORD, JamesAccount, beside, new_name, new_user
 
 from support.account import Account
-from support.james import James
+from support.james import James, connect_imap
 
 MESSAGE = b"From: ann@example.net\r\nSubject: names\r\n\r\nbody\r\n"
 # SASLprep changes the first three, and prohibits the last, which mixes writing directions.
@@ -23,7 +23,7 @@ PASSWORDS = ["\u00b5sec-password", "m\u00b2\u00bd-password", "cafe\u0301-passwor
 
 def login(server, name, password=PASSWORD):
     """Uses PLAIN, the only way in which James takes a password that is not ASCII."""
-    client = imaplib.IMAP4(*server.address("imap"), timeout=120)
+    client = connect_imap(server)
     try:
         client.authenticate("PLAIN", lambda _: f"\0{name}\0{password}".encode())
     except imaplib.IMAP4.error:
@@ -92,7 +92,7 @@ def test_a_password_is_verified_as_sent(james, posthouse, password):
 def test_every_protocol_takes_the_password_as_sent(james, posthouse):
     password = PASSWORDS[0]
     name = new_user(james, posthouse, password).name
-    with imaplib.IMAP4(*posthouse.address("imap"), timeout=120) as imap:
+    with connect_imap(posthouse) as imap:
         imap.literal = password.encode()
         assert imap.xatom("LOGIN", name)[0] == "OK"
     pop3 = poplib.POP3(*posthouse.address("pop3"), timeout=120)

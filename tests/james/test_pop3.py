@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """With `pop3.james_uidls`, POP3 lists the same messages and UIDLs as James's ordinary POP3 server."""
 
-import imaplib
 import uuid
 
 import pytest
@@ -9,6 +8,7 @@ from james_doctor import james_findings
 from shared_keyspace import DOMAIN, beside, new_user
 
 from support.account import Account
+from support.james import connect_imap
 from support.posthouse import Server
 
 MESSAGES = [b"From: ann@example.net\r\nSubject: number %d\r\n\r\n" % number + b"text\r\n" * number for number in range(1, 5)]
@@ -56,7 +56,7 @@ def test_each_server_sees_the_deliveries_and_deletions_of_the_other(user):
 
 def test_a_copy_within_the_inbox_is_listed_and_deleted_separately(james, user):
     user.on_james.deliver(*MESSAGES[:2])
-    with imaplib.IMAP4(*james.address("imap"), timeout=120) as client:
+    with connect_imap(james) as client:
         client.login(user.name, user.password)
         client.select("INBOX")
         assert client.copy("1", "INBOX")[0] == "OK"

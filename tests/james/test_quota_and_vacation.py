@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Quota limits, quota usage and vacation settings are the same through James and through Posthouse."""
 
-import imaplib
 import json
 import smtplib
 import time
@@ -13,7 +12,7 @@ from shared_keyspace import PASSWORD, JamesAccount, User, beside, new_user
 
 from support.account import Account
 from support.admin_socket import Admin
-from support.james import James
+from support.james import James, connect_imap
 
 MESSAGE = b"From: ann@example.net\r\nSubject: quota\r\n\r\nbody\r\n"
 
@@ -26,7 +25,7 @@ def wait_for(read, wanted):
 
 
 def login(account):
-    client = imaplib.IMAP4(*account.server.address("imap"), timeout=120)
+    client = connect_imap(account.server)
     client.login(account.user, account.password)
     return client
 

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """James and Posthouse edit and run the same Sieve scripts."""
 
-import imaplib
 import smtplib
 
 import pytest
 from shared_keyspace import beside, new_user
 
 from support.imap import Client
+from support.james import connect_imap
 from support.jmap import CORE, Jmap
 from support.managesieve import ManageSieve, check_life_cycle, literal, logged_in, serve_managesieve
 from support.process import until
@@ -31,7 +31,7 @@ def on_james(james, user):
 
 
 def filed(james, user):
-    with imaplib.IMAP4(*james.address("imap"), timeout=120) as client:
+    with connect_imap(james) as client:
         client.login(user.name, user.password)
         return client.select("Filed", readonly=True) == ("OK", [b"1"])
 

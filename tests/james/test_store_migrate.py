@@ -3,7 +3,6 @@
 
 import contextlib
 import email
-import imaplib
 import json
 import urllib.parse
 import uuid
@@ -12,7 +11,7 @@ import pytest
 from shared_keyspace import DOMAIN, PASSWORD, JamesAccount, beside, new_name
 
 from support.account import Account
-from support.james import James
+from support.james import James, connect_imap
 from support.managesieve import ManageSieve, literal
 from support.process import until
 from support.store_migration import letter, migrate, refusal, store
@@ -25,7 +24,7 @@ REGEX_MAPPING = f"/mappings/regex/old@{DOMAIN}/targets/"
 
 
 def login(server, user):
-    client = imaplib.IMAP4(*server.address("imap"), timeout=120)
+    client = connect_imap(server)
     client.login(user, PASSWORD)
     return client
 

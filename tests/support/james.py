@@ -7,6 +7,7 @@ The jars come from Maven Central (tools/james-pom.xml). james-server/ has the ma
 
 import fcntl
 import hashlib
+import imaplib
 import json
 import pathlib
 import shutil
@@ -190,3 +191,15 @@ class James:
 
     def user_add(self, user, password):
         self.admin("PUT", f"/users/{user}", {"password": password})
+
+
+class JamesImap(imaplib.IMAP4):
+    def logout(self):
+        """Closes without LOGOUT, because James sometimes closes the connection before it answers that command."""
+        self.state = "LOGOUT"
+        self.shutdown()
+
+
+def connect_imap(server):
+    """Returns an imaplib client for SERVER, which is James or Posthouse. Posthouse must answer LOGOUT."""
+    return (JamesImap if isinstance(server, James) else imaplib.IMAP4)(*server.address("imap"), timeout=120)

@@ -221,7 +221,7 @@ int ph_op_review_other_names(struct ph_operation *op, struct ph_bytes user, bool
         if (i < NAMED_MAX) {
             ph_op_warn(op, ph_arena_printf(&op->arena,
                                            ends ? "the %s grant for %s ends with the user"
-                                                : "the %s for %s stays, whoever has the user's address",
+                                                : "the %s for %s stays, even if the address is reused",
                                            noun_of(item), item->detail));
         }
     }
