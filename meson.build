@@ -206,6 +206,8 @@ encrypted_tests = [
 # Grows by one layer in each turn: what a layer may use. Test support goes the same way, to tests alone.
 below = [declare_dependency(include_directories: include)]
 test_below = [cmocka]
+layer_libraries = []
+every_need = [] # the libraries of others, apart from the Cassandra driver
 main_source = []
 cassandra_programs = [] # the test programs that use a node, if there is one
 contract_programs = {} # by the name of their test
@@ -222,10 +224,12 @@ foreach layer : layers
   subdir('src' / layer)
 
   below += needs
+  every_need += needs
   if sources.length() > 0
     layer_args = coverage_args + (layer in busy_layers ? [] : idle_args)
     library = static_library('posthouse-' + layer, sources, c_args: layer_args, dependencies: below, build_by_default: true)
     below = [declare_dependency(link_with: library, dependencies: below)]
+    layer_libraries += library
   endif
 
   if test_support.length() > 0 and with_tests
@@ -266,9 +270,18 @@ endforeach
 # ---- The binary ----
 
 if fuzz
-  # The fuzz build is the only one without the Cassandra driver. This proves that the server links without it.
   executable('posthouse', main_source, dependencies: below)
 else
+  if with_tests and with_cassandra
+    # Proves that the server links without the Cassandra driver, as it must in the container image.
+    executable(
+      'posthouse-without-cassandra',
+      [main_source, 'src/app/storage/cassandra_absent.c'],
+      include_directories: include,
+      link_with: layer_libraries,
+      dependencies: every_need,
+    )
+  endif
   posthouse = executable('posthouse', main_source, c_args: coverage_args, dependencies: below, link_depends: link_needs, install: true)
   docs_program = executable('posthouse-docs', docs_source, dependencies: below, link_depends: link_needs)
   install_man('man/posthouse.1', 'man/posthouse.yaml.5')

@@ -73,7 +73,8 @@ sources = files(
 needs = [sqlite]
 if with_cassandra
   subdir('cassandra-driver')
-  needs += [cassandra_driver, xxhash]
+  below += cassandra_driver
+  needs += xxhash
 endif
 unit_tests = files(
   'cassandra/admission_test.c',

@@ -107,6 +107,12 @@ bool ph_app_reader_has(const struct ph_app_reader *reader, const char *table, co
     return false;
 }
 
+json_t *ph_app_reader_foreign_tables(const struct ph_app_reader *reader)
+{
+    (void)reader;
+    return json_array();
+}
+
 int ph_app_reader_has_comment(struct ph_app_reader *reader, const char *table, bool *out_has,
                               struct ph_error *err)
 {

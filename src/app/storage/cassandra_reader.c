@@ -6,6 +6,7 @@
 
 #include "app/storage/cassandra.h"
 #include "base/mem.h"
+#include "db/cassandra/schema.h"
 
 enum { PAGE_ROWS = 500, REQUEST_MS = 60000, TEXT_MAX = 1024 };
 
@@ -107,9 +108,16 @@ int ph_app_reader_settings(struct ph_app_reader *reader, ph_app_reader_each *eac
     return select_from(reader, "system_views", &settings, each, ctx, err);
 }
 
-json_t *ph_app_reader_tables(const struct ph_app_reader *reader)
+json_t *ph_app_reader_foreign_tables(const struct ph_app_reader *reader)
 {
-    return reader->tables;
+    json_t *names = json_array();
+    for (void *at = json_object_iter(reader->tables); at != NULL;
+         at = json_object_iter_next(reader->tables, at)) {
+        if (!ph_cassandra_schema_has_table(json_object_iter_key(at))) {
+            json_array_append_new(names, json_string(json_object_iter_key(at)));
+        }
+    }
+    return names;
 }
 
 static bool take_comment(json_t *row, void *ctx)

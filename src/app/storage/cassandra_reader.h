@@ -34,8 +34,8 @@ void ph_app_reader_close(struct ph_app_reader **reader);
 /* Names are in lower case. COLUMN NULL asks for the table alone. */
 bool ph_app_reader_has(const struct ph_app_reader *reader, const char *table, const char *column);
 
-/* Returns an object whose keys are the names of the tables. It is borrowed. */
-json_t *ph_app_reader_tables(const struct ph_app_reader *reader);
+/* Returns a new array with the names of the tables that Posthouse creates in no keyspace. */
+json_t *ph_app_reader_foreign_tables(const struct ph_app_reader *reader);
 
 /* Sets *OUT_HAS to whether the table exists and has a comment. */
 int ph_app_reader_has_comment(struct ph_app_reader *reader, const char *table, bool *out_has,

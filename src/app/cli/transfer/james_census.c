@@ -8,7 +8,6 @@
 #include "base/json.h"
 #include "base/local.h"
 #include "base/plural.h"
-#include "db/cassandra/schema.h"
 #include "db/james_tables.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/mapping.h"
@@ -362,17 +361,18 @@ static bool take_any(json_t *row, void *ctx)
 /* A table that cannot be read, such as a queue full of tombstones, is named too. */
 static void name_other_tables(struct census *c)
 {
-    json_t *tables = ph_app_reader_tables(c->reader);
-    for (void *at = json_object_iter(tables); at != NULL; at = json_object_iter_next(tables, at)) {
-        const struct ph_app_select select = {json_object_iter_key(at), "*", .rows_max = 1};
+    json_t *tables = ph_app_reader_foreign_tables(c->reader);
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const struct ph_app_select select = {json_string_value(json_array_get(tables, i)), "*",
+                                             .rows_max = 1};
         bool has_rows = false;
-        if (!ph_cassandra_schema_has_table(select.table) &&
-            !ph_bytes_has_word(PH_BYTES(COPIED_TABLES), ph_bytes_str(select.table)) &&
+        if (!ph_bytes_has_word(PH_BYTES(COPIED_TABLES), ph_bytes_str(select.table)) &&
             (ph_app_reader_select(c->reader, &select, take_any, &has_rows, &(struct ph_error){0}) != PH_OK ||
              has_rows)) {
             note_not_copied(c, select.table, has_rows ? "the rows" : "any rows, which cannot be read,");
         }
     }
+    json_decref(tables);
 }
 
 static int compare(struct census *c)
