@@ -3,9 +3,11 @@
 own, and has the same users: any number of names in bench.example, one password."""
 
 import concurrent.futures
+import contextlib
 import json
 import os
 import pwd
+import random
 import re
 import signal
 import socket
@@ -19,12 +21,15 @@ STOP_SECONDS = 60
 ADMIN_CONNECTIONS = 16
 BASELINE = "baseline"  # the name of a second Posthouse, from another binary
 NO_SANDBOX = {"landlock": False, "seccomp": "off"}
+UNUSED_PORTS = random.SystemRandom().sample(range(10000, 32768), 5000)
 
 
 def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+    """Returns each port once. It is below the ephemeral range, so that no connection takes it before the server starts."""
+    while True:
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind(("127.0.0.1", UNUSED_PORTS.pop()))
+            return probe.getsockname()[1]
 
 
 def answers(port):
