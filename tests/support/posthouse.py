@@ -234,7 +234,7 @@ class Server:
         report = SANITIZER_REPORT.search(result.stderr.decode(errors="replace"))
         assert not report, result.stderr.decode(errors="replace")
         assert not check or result.returncode == 0, "posthouse {} ended with {}: {}".format(
-            " ".join(map(str, words)), result.returncode, result.stderr.decode(errors="replace"))
+            " ".join(map(str, words)), result.returncode, (result.stdout[-2000:] + result.stderr).decode(errors="replace"))
         return result
 
     def domain_add(self, name):
