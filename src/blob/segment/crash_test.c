@@ -236,6 +236,47 @@ static void also_after_compaction(void **state)
     }
 }
 
+enum gap { GAP_IN_TABLE, GAP_AT_SECTOR_END, GAP_ELSEWHERE };
+
+/* Returns how many messages an open removes if eight bytes of the newest, unverified record are zeros. */
+static uint64_t removed_after_gap(enum gap gap)
+{
+    static const uint8_t zeros[8];
+    struct ph_test_segments s;
+    char path[128];
+    ph_test_segments_init(&s, SEGMENT_BYTES);
+    s.store.log.level = PH_LOG_ERROR + 1;
+    deliver(&s, 3, 1000, 2 * PH_FRAME_BYTES + 1000);
+    const struct ph_blob_place place = place_of(&s, &s.messages[0].body_blob.uuid);
+    const uint64_t sector_end = (place.offset / PAGE + 2) * PAGE;
+    const uint64_t offsets[] = {
+        [GAP_IN_TABLE] = place.offset + PH_RECORD_HEADER_BYTES + PH_FRAME_ENTRY_BYTES,
+        [GAP_AT_SECTOR_END] = sector_end - sizeof zeros,
+        [GAP_ELSEWHERE] = sector_end + 64,
+    };
+    ph_test_segments_close(&s);
+    ph_test_store_reopen(&s.store);
+    apply(&s, PH_STMT_SEGMENT_MARK, place.segment, (int64_t)(place.offset + place.length),
+          PH_SEGMENT_HEADER_BYTES);
+    ph_db_close(&s.store.db);
+    ph_test_segment_path(&s, place.segment, path);
+    const int fd = open(path, O_WRONLY | O_CLOEXEC);
+    assert_int_equal(pwrite(fd, zeros, sizeof zeros, (off_t)offsets[gap]), sizeof zeros);
+    close(fd);
+    ph_test_segments_open(&s);
+    const uint64_t removed = ph_test_stats(&s).removed_lost;
+    ph_test_segments_fini(&s);
+    return removed;
+}
+
+static void a_short_gap_is_a_torn_write_only_where_a_write_can_leave_one(void **state)
+{
+    (void)state;
+    assert_int_equal(removed_after_gap(GAP_IN_TABLE), 1);
+    assert_int_equal(removed_after_gap(GAP_AT_SECTOR_END), 1);
+    assert_int_equal(removed_after_gap(GAP_ELSEWHERE), 0);
+}
+
 static void the_unfinished_tail_is_cut(void **state)
 {
     struct ph_test_segments *s = *state;
@@ -397,6 +438,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(exactly_the_damaged_messages_go),
         cmocka_unit_test(also_after_compaction),
+        cmocka_unit_test(a_short_gap_is_a_torn_write_only_where_a_write_can_leave_one),
         TEST(the_unfinished_tail_is_cut),
         TEST(a_dead_segment_is_removed_by_the_next_run),
         TEST(a_killed_compaction_loses_nothing),

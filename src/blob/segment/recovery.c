@@ -129,11 +129,13 @@ static void add_lost(struct recovery *r, const struct ph_uuid *id)
 }
 
 /* Reports whether a crash can have left the unreadable record at PLACE. What a disk has not written is missing or reads as zeros: at
- * the record's start, at its end, or as a run within it. Any other damage came later, perhaps to acknowledged mail. */
+ * the record's start, at its end, or as a run within it. A large record takes several writes, which meet at multiples of eight bytes.
+ * So the run can be that short in the frame table, or where a sector was stored between two writes. Any other damage came later,
+ * perhaps to acknowledged mail. */
 static int is_torn(struct ph_segment_file *file, const struct ph_blob_place *place, bool *out_is_torn,
                    struct ph_error *err)
 {
-    enum { PIECE_BYTES = 4096, ZERO_RUN_BYTES = 32 };
+    enum { PIECE_BYTES = 4096, SECTOR_BYTES = 512, ZERO_RUN_BYTES = 32, SHORT_RUN_BYTES = 8 };
     uint8_t piece[PIECE_BYTES];
     struct ph_record record;
     uint64_t end = place->offset + place->length;
@@ -149,17 +151,20 @@ static int is_torn(struct ph_segment_file *file, const struct ph_blob_place *pla
     const bool has_header = result == PH_OK &&
                             ph_record_decode(ph_bytes_of(piece, PH_RECORD_HEADER_BYTES), &record) == PH_OK &&
                             ph_record_span(record.stored_length) == place->length;
-    end = has_header ? place->offset + PH_RECORD_HEADER_BYTES + record.stored_length
-                     : end; /* without the padding */
+    const uint64_t table = place->offset + PH_RECORD_HEADER_BYTES;
+    const uint64_t frames = has_header ? table + ph_frame_table_bytes(record.raw_length) : table;
+    end = has_header ? table + record.stored_length : end; /* without the padding */
     for (uint64_t at = place->offset; result == PH_OK && !*out_is_torn && at < end; at += PIECE_BYTES) {
         const size_t len = (size_t)(end - at < PIECE_BYTES ? end - at : PIECE_BYTES);
         result = ph_segment_read(file, at, piece, len, err);
         for (size_t i = 0; result == PH_OK && i < len; i++) {
             zeros = piece[i] == 0 ? zeros + 1 : 0;
-            *out_is_torn |= zeros >= ZERO_RUN_BYTES;
+            const uint64_t next = at + i + 1;
+            const bool may_be_short = (next > table && next <= frames) || next % SECTOR_BYTES == 0;
+            *out_is_torn |= zeros >= (may_be_short ? SHORT_RUN_BYTES : ZERO_RUN_BYTES);
         }
     }
-    *out_is_torn |= has_header && zeros > 0;
+    *out_is_torn |= zeros >= (has_header ? 1 : PH_RECORD_ALIGN); /* more than the padding */
     return result;
 }
 
