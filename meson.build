@@ -274,11 +274,17 @@ if fuzz
 else
   if with_tests and with_cassandra
     # Proves that the server links without the Cassandra driver, as it must in the container image.
+    # The libraries go by their paths, because `link_with` would add the driver.
+    layer_paths = []
+    foreach library : layer_libraries
+      layer_paths = [library.full_path()] + layer_paths
+    endforeach
     executable(
       'posthouse-without-cassandra',
       [main_source, 'src/app/storage/cassandra_absent.c'],
       include_directories: include,
-      link_with: layer_libraries,
+      link_args: layer_paths,
+      link_depends: layer_libraries,
       dependencies: every_need,
     )
   endif
