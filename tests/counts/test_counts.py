@@ -109,10 +109,23 @@ class Traced:
         operate()
         self.settled()
         calls = self.calls_since(offset)
-        self.was_checking_health = counted(calls) != counted(self.calls_since(offset, CARE | HEALTH))
         statements = self.statements() - before - idle
         syncs = sum(calls[name] for name in SYNCS)
         return statements / times, syncs / times, counted(calls) / times, calls
+
+    def undisturbed(self, measure):
+        """Returns the result of MEASURE. Repeats it if the health check ran meanwhile, which adds statements and system calls."""
+        for _ in range(3):
+            offset = self.settled()
+            result = measure()
+            self.settled()
+            if counted(self.calls_since(offset)) == counted(self.calls_since(offset, CARE | HEALTH)):
+                break
+        return result
+
+    def cost(self, operate, times, warm_up=lambda: None):
+        """As count(), for an operation that can be repeated."""
+        return self.undisturbed(lambda: self.count(operate, times, warm_up))
 
 
 @pytest.fixture(scope="module")
@@ -175,15 +188,17 @@ def check(name, counted):
 
 
 def test_delivery(traced):
-    check("delivery to one recipient", traced.count(lambda: deliver(traced, USERS[:1], TIMES), TIMES))
+    check("delivery to one recipient", traced.cost(lambda: deliver(traced, USERS[:1], TIMES), TIMES))
 
 
 def test_delivery_to_ten(traced):
-    check("delivery to ten recipients", traced.count(lambda: deliver(traced, USERS, TIMES), TIMES))
+    # All ten addresses are looked up again every 30 seconds, which can fall into one of two counts.
+    costs = [traced.cost(lambda: deliver(traced, USERS, TIMES), TIMES) for _ in range(2)]
+    check("delivery to ten recipients", min(costs, key=lambda cost: cost[0]))
 
 
 def test_session(traced):
-    check("POP3 login, STAT, QUIT", traced.count(lambda: sessions(traced, TIMES), TIMES))
+    check("POP3 login, STAT, QUIT", traced.cost(lambda: sessions(traced, TIMES), TIMES))
 
 
 def test_retr(traced):
@@ -194,22 +209,19 @@ def test_retr(traced):
             client.retr(number)
 
     # A write empties SQLite's page cache, and pages that are still in the WAL then cost a pread each.
-    cost = traced.count(read_all, MESSAGES_READ, warm_up=read_all)
-    if traced.was_checking_health:
-        cost = traced.count(read_all, MESSAGES_READ, warm_up=read_all)
+    cost = traced.cost(read_all, MESSAGES_READ, warm_up=read_all)
     client.quit()
     check("RETR, one message after the next", cost)
 
 
 def test_dele(traced):
-    for _ in range(3):
+    def delete_and_quit():
         client = log_in(traced)
         client.stat()
-        dele = traced.count(lambda client=client: [client.dele(at) for at in range(1, MESSAGES_READ + 1)], MESSAGES_READ)
-        was_disturbed = traced.was_checking_health
-        quit_ = traced.count(client.quit, 1)
-        if not (was_disturbed or traced.was_checking_health):
-            break
+        dele = traced.count(lambda: [client.dele(at) for at in range(1, MESSAGES_READ + 1)], MESSAGES_READ)
+        return dele, traced.count(client.quit, 1)
+
+    dele, quit_ = traced.undisturbed(delete_and_quit)
     check("DELE", dele)
     check("QUIT after 20 DELE", quit_)
 
@@ -218,4 +230,4 @@ def test_delivery_to_a_user_with_a_quota(traced):
     """Last: what a limit costs, it costs from the first one on."""
     traced.server.cli("quota", "set", USERS[1], "--messages", "1000000")
     deliver(traced, USERS[1:2], 1)  # what he has is read now
-    check("delivery to a user with a quota", traced.count(lambda: deliver(traced, USERS[1:2], TIMES), TIMES))
+    check("delivery to a user with a quota", traced.cost(lambda: deliver(traced, USERS[1:2], TIMES), TIMES))

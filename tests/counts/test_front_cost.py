@@ -31,11 +31,14 @@ def imap_sessions(traced, times):
 @pytest.mark.parametrize("name, run", [
     ("POP3 USER, PASS, STAT, QUIT", sessions), ("IMAP CAPABILITY, LOGIN, SELECT, LOGOUT", imap_sessions)])
 def test_a_short_session(traced, name, run):
+    def measure():
+        offset = traced.settled()
+        run(traced, TIMES)
+        traced.settled()
+        return traced.calls_since(offset)
+
     run(traced, 3)
-    offset = traced.settled()
-    run(traced, TIMES)
-    traced.settled()
-    calls = traced.calls_since(offset)
+    calls = traced.undisturbed(measure)
     sends, others = map(int, re.search(ROW % name, DOCUMENT.read_text(encoding="utf-8"), re.M).groups())
     assert round((calls.pop("sendto") + calls.pop("sendmsg")) / TIMES) == sends, calls
     del calls["epoll_wait"]  # events can come together
