@@ -3,6 +3,7 @@
 
 import dataclasses
 import json
+import runpy
 import shutil
 import sys
 import threading
@@ -301,6 +302,12 @@ def test_a_search_is_reported_with_its_last_commit():
     never = Task("fuzz:one", ["true"], [], results.read_single, step="fuzz:fuzz")
     lines = [line.split(None, 1) for line in Journal("results.json", NEW).describe([*samples(), never])]
     assert lines == [["true:release", "passed on 11111111"], ["false:release", "failed on 11111111"], ["fuzz:fuzz", "not run"]]
+
+
+def test_the_real_searches_are_reported_without_the_release_tier(tree, capsys):
+    runpy.run_path(ROOT / "tools/run-tests")["report_searches"](Journal("results.json", NEW), Node(tree))
+    outcomes = dict(line.split(None, 1) for line in capsys.readouterr().out.splitlines() if line.startswith("  "))
+    assert outcomes["fuzz:fuzz"] == "not run" and "lint:sources" not in outcomes
 
 
 def test_only_committed_sources_have_a_tree(tree):
