@@ -261,6 +261,11 @@ def test_a_resumed_run_repeats_only_what_did_not_pass():
     assert not Journal("results.json", NEW).restore(samples(POSTHOUSE_TEST_LONG="1")[0])
 
 
+def test_a_resumed_run_repeats_a_download():
+    download = Task("cassandra:fetch", lambda: None, [], samples()[0].read)
+    assert Journal("results.json", NEW).restore(download) is None
+
+
 def test_the_release_tier_resumes_only_on_its_tree_and_keeps_its_failures():
     scheduler.Scheduler(samples(), 1, Journal("release.json", OLD, is_strict=True).record).run()
     assert [Journal("release.json", NEW, is_strict=True).restore(task) for task in samples()] == [None, None]

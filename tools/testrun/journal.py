@@ -55,7 +55,7 @@ class Journal:
 
     def restore(self, task: Task) -> Version | None:
         """Gives TASK the result of an earlier run, if that counts. Returns the version that it ran on."""
-        if (last := self.last(task)) is None:
+        if not task.step or (last := self.last(task)) is None:
             return None
         version, result = last
         if version.tree != self.version.tree if self.is_strict else result.failures:
