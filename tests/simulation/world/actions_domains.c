@@ -40,7 +40,7 @@ static void read_inbox(const struct sim_step *step)
 /* The values of the setting "customer", which is that of MOVING_DOMAIN. */
 enum { ACME = SIM_OFF, BETA = SIM_ON, NO_CUSTOMER = 4 };
 
-/* The last one names the moving domain, and must stay with its customer when the domain leaves. */
+/* The last one is made only for the moving domain, so it is revoked when that first leaves. */
 static struct administrator {
     const char *name, *domain, *customer;
     const char *token;
@@ -67,9 +67,11 @@ struct attempt {
     const struct sim_event *event;
     sim_set customer;
     bool is_allowed, is_forbidden;
+    bool is_revocable, is_recognized; /* its token */
 };
 
 static PH_ARRAY(struct attempt) attempts;
+static PH_ARRAY(const struct sim_event *) handovers; /* to another customer than the first */
 
 static sim_set customer_called(const char *name)
 {
@@ -106,6 +108,9 @@ static void change_customer(const struct sim_step *step)
         SIM_COMMAND, sim_printf("domain set " MOVING_DOMAIN " --customer %s", step->words[0]),
         .server = step->server});
     sim_effect(event, SIM_SETTING, "customer", customer_called(step->words[0]));
+    if (customer_called(step->words[0]) != ACME) {
+        ph_array_push(&handovers, event);
+    }
     (void)sim_admin_event(event, NULL);
 }
 
@@ -164,7 +169,25 @@ static void act_as_customer(const struct sim_step *step)
                                  ph_json_text(answer, "message"));
     const bool is_allowed =
         is_done && (place != NULL || strstr(json_dumps(answer, 0), sim_address(name)) != NULL);
-    ph_array_push(&attempts, (struct attempt){event, customer, is_allowed, status == 401 || status == 403});
+    ph_array_push(&attempts, (struct attempt){event, customer, is_allowed, status == 401 || status == 403,
+                                              strcmp(actor->domain, MOVING_DOMAIN) == 0,
+                                              status != 401 && status / 100 != 5 && status != 0});
+}
+
+/* Reports whether a handover can have revoked the token of ATTEMPT, and checks that one which is in force has. */
+static bool may_be_revoked(const struct attempt *attempt)
+{
+    const struct sim_event *event = attempt->event;
+    bool may = false;
+    for (size_t i = 0; attempt->is_revocable && i < handovers.count; i++) {
+        const struct sim_event *handover = handovers.items[i];
+        may |= handover->outcome != SIM_REFUSED && handover->start <= event->end;
+        if (attempt->is_recognized && handover->outcome == SIM_DONE && sim_is_before(handover, event)) {
+            sim_violation("ended-access-works", 0, "%s on %c, after `%s`", event->text, 'a' + event->server,
+                          handover->text);
+        }
+    }
+    return may;
 }
 
 static void judge_attempts(void)
@@ -175,13 +198,14 @@ static void judge_attempts(void)
         const struct sim_event *event = attempt->event;
         const sim_set fixed = fixed_customer_of(event->name);
         const sim_set owners = fixed != 0 ? fixed : sim_values(SIM_SETTING, "customer", 0, event);
+        const bool is_refused = !may_be_revoked(attempt) && attempt->is_forbidden;
         if (attempt->is_allowed && (owners & attempt->customer) == 0) {
             sim_violation("customer-crosses", 0, "%s on %c reaches %s, who is not theirs", event->text,
                           'a' + event->server, event->name);
-        } else if (attempt->is_forbidden && owners == attempt->customer) {
+        } else if (is_refused && owners == attempt->customer) {
             sim_violation("customer-refused", 0, "%s on %c: %s", event->text, 'a' + event->server,
                           event->reply);
-        } else if (attempt->is_forbidden && fixed == 0 && attempt->customer == ACME && sim_is_one(owners)) {
+        } else if (is_refused && fixed == 0 && attempt->customer == ACME && sim_is_one(owners)) {
             sim_reach("former-customer-refused");
         }
     }
