@@ -47,10 +47,15 @@ static int resolve(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct 
     }
     const struct ph_mailbox_row known = *out_row;
     int result = ph_store_mailbox_get(mailboxes->db, out_row, err);
+    if (result == PH_OK && !(is_known && ph_uuid_eq(&known.id, &out_row->id))) {
+        result = ph_catalog_check_holder(mailboxes, out_row, err);
+    }
+    const bool is_checked = result == PH_OK;
+    result = result == 1 ? ph_store_mailbox_get(mailboxes->db, out_row, err) : result;
     result = result == PH_OK ? ph_catalog_check_rival(mailboxes, out_row, err) : result;
     if (is_known && (result != PH_OK || !ph_uuid_eq(&known.id, &out_row->id))) {
         ph_path_cache_drop(mailboxes->paths, &known);
-    } else if (result == PH_OK && !is_known) {
+    } else if (result == PH_OK && !is_known && is_checked) {
         ph_path_cache_put(mailboxes->paths, out_row, ticket);
     }
     if (result == PH_ENOTFOUND && ph_mailbox_name_is_inbox(name)) {

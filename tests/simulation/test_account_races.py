@@ -82,6 +82,34 @@ def test_a_frozen_session_does_not_reach_the_next_holder(simulator, request_):
     assert simulator.run(Plan.parse(text)).violations == []
 
 
+CREATIONS = ("deliver ann", "jmap-submit ann friend", "append ann imap INBOX", "create-folder ann imap Lists", "import ann Lists")
+FIRST_USES = ("deliver ann", "read ann pop3", "rename-user ann eve")
+
+
+def check_late_creation(simulator, profile, ending, creation, write_count):
+    """The creation is frozen after that many writes, until the name has a new holder."""
+    for first_use in FIRST_USES:
+        text = (f"site profile={profile} servers=2 nodes=1 delay_ms=1 default_folders=0 schedule=2\n"
+                f"+6 b {creation}\n@{write_count} b pause 40\n+0 a {ENDINGS[ending].format(user='ann', new='dan')}\n"
+                f"+20 a add-user ann\n+30 a {first_use}\n+12 a read ann pop3\n+1 b deliver ann\n")
+        assert simulator.run(Plan.parse(text)).violations == [], text
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("ending", ENDINGS)
+def test_a_mailbox_that_is_created_late_is_not_the_next_holders(simulator, ending):
+    check_late_creation(simulator, "deferred", ending, "jmap-submit ann friend", 2)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.parametrize("creation", CREATIONS)
+@pytest.mark.parametrize("profile", ["deferred", "lwt"])
+def test_no_late_creation_reaches_the_next_holder(simulator, profile, creation, ending):
+    for write_count in (1, 2, 3):
+        check_late_creation(simulator, profile, ending, creation, write_count)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize(("race", "offset"), [(race, offset) for race, (_, offsets) in RACES.items() for offset in offsets])

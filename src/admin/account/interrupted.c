@@ -12,15 +12,13 @@
 #include "base/array.h"
 #include "base/local.h"
 #include "db/optional.h"
-#include "mailbox/hidden.h"
-#include "mailbox/tree/catalog.h"
+#include "mailbox/user/move.h"
 
 /* ---- A name that two people were given ---- */
 
 /* Gives the account KEY a suspended user without a password. The mailboxes follow its catalog. */
 static int set_aside(const struct ph_account_job *job, struct ph_bytes key)
 {
-    static const char *const suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
     enum { LOCAL_BYTES_MAX = 40 };
     struct ph_accounts *accounts = job->admin->accounts;
     struct ph_account_states *states = ph_accounts_states(accounts);
@@ -54,12 +52,7 @@ static int set_aside(const struct ph_account_job *job, struct ph_bytes key)
         result = result == PH_OK ? ph_db_apply(job->admin->db, &plan, job->err) : result;
         ph_user_added(accounts, row.name);
     }
-    const bool was_everywhere = ph_db_set_everywhere(true);
-    for (size_t i = 0; result == PH_OK && i < sizeof suffixes / sizeof suffixes[0]; i++) {
-        result = ph_catalog_settle(job->admin->mailboxes, ph_hidden_user(row.name, suffixes[i], job->arena),
-                                   NULL, job->err);
-    }
-    (void)ph_db_set_everywhere(was_everywhere);
+    result = result == PH_OK ? ph_user_settle_mailboxes(job->admin->mailboxes, row.name, job->err) : result;
     if (result == PH_OK) {
         ph_log_event(job->admin->log, PH_LOG_WARNING, "name-contested",
                      "%s was given to two people; the mail of one is in the suspended account %s",

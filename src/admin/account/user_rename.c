@@ -20,6 +20,7 @@
 #include "auth/password/user_password.h"
 #include "base/local.h"
 #include "mailbox/counts/counts.h"
+#include "mailbox/tree/catalog.h"
 #include "mailbox/user/move.h"
 #include "store/account/user.h"
 
@@ -62,6 +63,10 @@ static int check_names(struct renaming *r)
 static int check(struct renaming *r)
 {
     PH_TRY(check_names(r));
+    if (ph_catalog_count_former_holders(r->admin->mailboxes, r->from) > 0) {
+        /* A late write of one of them can have displaced a mailbox from the index, which the move follows. */
+        PH_TRY(ph_user_settle_mailboxes(r->admin->mailboxes, r->from, r->err));
+    }
     const struct ph_account_job target = job_of(r, r->to);
     PH_TRY(ph_account_prepare_name(&target));
     PH_TRY(ph_account_claim_name(r->admin->accounts, r->to, r->err));

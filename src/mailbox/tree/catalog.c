@@ -298,12 +298,10 @@ static int check_foreign(struct ph_catalog *catalog, const struct ph_catalog_ent
     if (*out_is_foreign || entry->is_listed || !was_given_up(catalog)) {
         return PH_OK;
     }
-    struct ph_catalog_owner owner;
     const struct ph_mailbox_row row = {.id = entry->id, .user = catalog->user};
-    const int result =
-        ph_catalog_find_owner(catalog->mailboxes, &row, UINT64_MAX, &catalog->arena, &owner, err);
-    *out_is_foreign = result == PH_OK && owner.is_listed && !ph_bytes_eq(owner.user, catalog->user);
-    return result;
+    const int result = ph_catalog_is_foreign(catalog->mailboxes, &row, catalog->user, err);
+    *out_is_foreign = result == 1;
+    return result == 1 ? PH_OK : result;
 }
 
 /* Plans what makes the index agree with the own row of ENTRY. */
@@ -607,4 +605,24 @@ int ph_catalog_verify(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
         return 1;
     }
     return result;
+}
+
+int ph_catalog_check_holder(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                            struct ph_error *err)
+{
+    if (ph_catalog_count_former_holders(mailboxes, row->user) == 0) {
+        return PH_OK;
+    }
+    if (ph_identity_is_vacant(ph_mailboxes_account_states(mailboxes), ph_hidden_account(row->user))) {
+        return 1; /* a removal or a rename may still need the row */
+    }
+    PH_LOCAL_ARENA(arena);
+    struct ph_catalog_entry entry;
+    PH_TRY(ph_catalog_get(mailboxes->db, ph_catalog_owner_of(mailboxes, row->user, false, &arena), &row->id,
+                          &arena, &entry, err));
+    if (entry.is_listed || entry.is_closed) {
+        return PH_OK;
+    }
+    PH_TRY(ph_catalog_settle(mailboxes, row->user, NULL, err));
+    return 1;
 }

@@ -49,6 +49,16 @@ int ph_catalog_settle(struct ph_mailboxes *mailboxes, struct ph_bytes user, cons
 int ph_catalog_verify(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                       struct ph_error *err) PH_MUST_USE;
 
+/* A late write can put a mailbox of an earlier holder of the name USER into the index. Returns, from memory, how many holders it can
+ * be from. Unless that is 0, a row of the index needs one of the next two checks. */
+unsigned ph_catalog_count_former_holders(struct ph_mailboxes *mailboxes, struct ph_bytes user);
+/* Returns 1 if the mailbox ROW belongs, or belonged, to an account that is now called neither USER nor as in ROW. */
+int ph_catalog_is_foreign(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                          struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+/* Returns 1 if the catalog of the present holder lacks ROW. The index has then been settled: read it again, and do not cache it. */
+int ph_catalog_check_holder(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                            struct ph_error *err) PH_MUST_USE;
+
 /* PH_EUNAVAILABLE: the user of ROW is unclaimed (account/unclaimed.h), and the index has a rival's mailbox. Otherwise it reads nothing. */
 int ph_catalog_check_rival(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                            struct ph_error *err) PH_MUST_USE;

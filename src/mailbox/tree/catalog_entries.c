@@ -108,6 +108,20 @@ bool ph_catalog_is_unclaimed(const struct ph_mailboxes *mailboxes, struct ph_byt
            ph_unclaimed_list(ph_mailboxes_account_states(mailboxes), ph_hidden_account(user), NULL, NULL) > 0;
 }
 
+unsigned ph_catalog_count_former_holders(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    const struct ph_bytes account = ph_hidden_account(user);
+    if (!mailboxes->caps.has_catalog || mailboxes->caps.has_james_names || states == NULL ||
+        !ph_account_state_get(states, PH_ACCOUNT_HOLDERS, account, NULL, NULL)) {
+        return 0;
+    }
+    PH_LOCAL_ARENA(arena);
+    struct ph_former_holders former;
+    ph_identity_former(states, account, &arena, &former);
+    return former.count;
+}
+
 int ph_catalog_check_rival(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                            struct ph_error *err)
 {

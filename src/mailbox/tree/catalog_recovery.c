@@ -116,3 +116,15 @@ int ph_catalog_recover_all(struct ph_mailboxes *mailboxes, size_t *out_count, st
     ph_arena_fini(&arena);
     return result == 1 ? PH_OK : result;
 }
+
+int ph_catalog_is_foreign(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                          struct ph_bytes user, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_catalog_owner owner;
+    PH_TRY(ph_catalog_find_owner(mailboxes, row, UINT64_MAX, &arena, &owner, err));
+    if (owner.is_listed) {
+        return ph_bytes_eq(owner.user, user) || ph_bytes_eq(owner.user, row->user) ? PH_OK : 1;
+    }
+    return ph_catalog_was_removed(mailboxes, &row->id, err); /* a removal empties the catalog */
+}

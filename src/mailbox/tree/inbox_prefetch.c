@@ -3,6 +3,7 @@
 
 #include "base/local.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/tree/catalog.h"
 #include "mailbox/tree/path_cache.h"
 
 /* An INBOX that does not exist yet is not cached and so is read twice. For a few users that outweighs the gain. */
@@ -24,7 +25,7 @@ static int cache_path(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
     const struct prefetch *prefetch = ctx;
     struct lookup *lookup = &prefetch->lookups[index];
     int result = ph_store_mailbox_take(rows, &lookup->row, err);
-    if (result == PH_OK) {
+    if (result == PH_OK && ph_catalog_count_former_holders(prefetch->mailboxes, lookup->row.user) == 0) {
         ph_path_cache_put(prefetch->mailboxes->paths, &lookup->row, lookup->ticket);
     }
     return result == PH_ENOTFOUND ? PH_OK : result;

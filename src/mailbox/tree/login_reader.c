@@ -4,6 +4,7 @@
  */
 #include "auth/auth.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/tree/catalog.h"
 
 static const struct ph_bytes inbox = {(const uint8_t *)"INBOX", 5};
 
@@ -24,7 +25,8 @@ static void take_inbox(void *ctx, struct ph_bytes user, struct ph_rows *rows, ui
     struct ph_mailboxes *mailboxes = ctx;
     struct ph_mailbox_row row = {.user = user, .name = inbox};
     struct ph_error ignored;
-    if (ph_store_mailbox_take(rows, &row, &ignored) == PH_OK) {
+    if (ph_store_mailbox_take(rows, &row, &ignored) == PH_OK &&
+        ph_catalog_count_former_holders(mailboxes, user) == 0) {
         ph_path_cache_put(mailboxes->paths, &row, ticket);
     }
 }

@@ -147,6 +147,18 @@ int ph_user_check_no_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes u
                : result;
 }
 
+int ph_user_settle_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    const bool was_everywhere = ph_db_set_everywhere(true);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < OWNER_COUNT; i++) {
+        result = ph_catalog_settle(mailboxes, ph_hidden_user(user, owner_suffixes[i], &arena), NULL, err);
+    }
+    (void)ph_db_set_everywhere(was_everywhere);
+    return result;
+}
+
 static int compare_ids(const void *a, const void *b)
 {
     return memcmp(((const struct ph_mailbox_row *)a)->id.b, ((const struct ph_mailbox_row *)b)->id.b,
@@ -185,6 +197,29 @@ static void plan_move(struct ph_mailboxes *mailboxes, struct ph_plan *plan, cons
     ph_store_mailbox_remove_name(plan, old);
 }
 
+/* Takes the mailboxes of earlier holders of FROM out of LIST, and out of the index. The last holder is the user who moves to TO. */
+static int drop_foreign(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
+                        struct ph_mailbox_rows *list, struct ph_error *err)
+{
+    if (ph_catalog_count_former_holders(mailboxes, from) < 2) {
+        return PH_OK;
+    }
+    struct ph_plan plan;
+    size_t kept = 0;
+    ph_plan_init(&plan, list->arena);
+    for (size_t i = 0; i < list->count; i++) {
+        const int result = ph_catalog_is_foreign(mailboxes, &list->rows[i], to, err);
+        if (result == 1) {
+            ph_store_mailbox_remove_name(&plan, &list->rows[i]);
+        } else {
+            PH_TRY(result);
+            list->rows[kept++] = list->rows[i];
+        }
+    }
+    list->count = kept;
+    return plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
+}
+
 static int move_owner(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
                       struct ph_error *err)
 {
@@ -193,6 +228,7 @@ static int move_owner(struct ph_mailboxes *mailboxes, struct ph_bytes from, stru
     struct ph_mailbox_rows old = {.arena = &arena};
     struct ph_mailbox_rows moved = {.arena = &arena};
     int result = list_rows(mailboxes, from, &old, err);
+    result = result == PH_OK ? drop_foreign(mailboxes, from, to, &old, err) : result;
     result = result == PH_OK ? list_rows(mailboxes, to, &moved, err) : result;
     if (result == PH_OK && !ph_hidden_is(from) && !has_name(&old, PH_BYTES("INBOX")) &&
         !has_name(&moved, PH_BYTES("INBOX"))) {

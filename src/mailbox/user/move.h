@@ -20,6 +20,9 @@ void ph_mailboxes_set_accounts(struct ph_mailboxes *mailboxes, struct ph_account
 /* Returns PH_ECONFLICT if USER, who has no account, still has mailboxes. */
 int ph_user_check_no_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                struct ph_error *err) PH_MUST_USE;
+/* Corrects the index of all mailboxes of USER, from every datacenter (ph_catalog_settle). */
+int ph_user_settle_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                             struct ph_error *err) PH_MUST_USE;
 /* Gives all mailboxes of FROM to TO, including the vault and JMAP uploads. */
 int ph_user_move_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
                            struct ph_error *err) PH_MUST_USE;
