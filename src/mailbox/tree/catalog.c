@@ -477,6 +477,18 @@ static void adopt_disputed(struct ph_catalog *catalog)
     }
 }
 
+/* A server that was frozen may have read the index of the name's next holder. After a failure, the next listing tries again. */
+static void apply_adoptions(struct ph_catalog *catalog)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(catalog->mailboxes);
+    struct ph_error ignored = {0};
+    if (catalog->adoptions.count > 0 &&
+        (states == NULL || ph_account_states_poll(states, &ignored) == PH_OK) &&
+        has_same_owner(catalog, catalog->owner)) {
+        (void)!ph_db_apply(catalog->mailboxes->db, &catalog->adoptions, &ignored);
+    }
+}
+
 /* Starts from rows that have been read and matched. */
 static int settle(struct ph_catalog *catalog, struct ph_error *err)
 {
@@ -500,10 +512,7 @@ static int settle(struct ph_catalog *catalog, struct ph_error *err)
         }
     }
     adopt_disputed(catalog);
-    if (catalog->adoptions.count > 0) {
-        (void)!ph_db_apply(catalog->mailboxes->db, &catalog->adoptions,
-                           &(struct ph_error){0}); /* or the next listing does */
-    }
+    apply_adoptions(catalog);
     return PH_OK;
 }
 
