@@ -294,12 +294,19 @@ static void compare(const struct account *account, const char *first, const char
     }
 }
 
+/* An IMAP deletion starts with a STORE of \Deleted. */
+static bool changes_flags(const struct sim_event *event)
+{
+    return event->kind == SIM_FLAG_CHANGE ||
+           (event->kind == SIM_DELETION && event->key != NULL && strcmp(event->key, sim_imap.name) == 0);
+}
+
 /* The first reader of an account's counts finds an interrupted flag change, and completes it in the background. */
 static void await_interrupted_flags(const struct account *account)
 {
     const struct sim_event *event;
     for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
-        if (event->kind == SIM_FLAG_CHANGE && event->outcome == SIM_UNKNOWN &&
+        if (changes_flags(event) && event->outcome == SIM_UNKNOWN &&
             (event->people & account->credential->people) != 0) {
             (void)sim_admin(0, sim_printf("quota show %s", sim_address(account->name)), NULL);
             sim_sleep(2 * SIM_SECOND);
