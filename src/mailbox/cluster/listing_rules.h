@@ -63,10 +63,11 @@ struct ph_listing_facts {
     bool lacks_uidl;
     bool is_below_watermark;
     /* Records: */
-    bool is_expunging;       /* an expunge of it was interrupted */
-    bool was_unlisted;       /* as stale, so its tombstones may be those of a repair */
-    bool is_mailbox_deleted; /* it has that mark, and no row */
-    unsigned taken;          /* the steps of earlier rounds */
+    bool is_expunging; /* an expunge of it was interrupted */
+    bool was_unlisted; /* as stale, so its tombstones may be those of a repair */
+    bool
+        is_mailbox_deleted; /* it has that mark and no row, and is not the INBOX of the message's recipient */
+    unsigned taken;         /* the steps of earlier rounds */
 };
 
 struct ph_listing_mode {

@@ -12,6 +12,7 @@
 #include "mailbox/cluster/reconcile-private.h"
 #include "mailbox/message/flag_words.h"
 #include "mailbox/message/unfinished.h"
+#include "mailbox/tree/catalog.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/mailbox/path.h"
 #include "store/message/pop3_metadata.h"
@@ -266,30 +267,39 @@ static int make_sure(const struct reading *r, struct ph_reconcile_row *row, stru
     return PH_OK;
 }
 
-static int read_mark(const struct reading *r, const struct ph_uuid *id, bool *out_is_set,
+/* Sets *OUT_MARKED_US to 0 if there is no mark. */
+static int read_mark(const struct reading *r, const struct ph_uuid *id, uint64_t *out_marked_us,
                      struct ph_error *err)
 {
     struct ph_arena *arena = &r->round->arena;
     struct ph_bytes value = {0};
     const int result = ph_record_get(r->round->mailboxes->db, PH_RECORD_UNLISTED, PH_BYTES(""),
                                      ph_reconcile_mark_key(r->mailbox, id, arena), arena, &value, err);
-    *out_is_set = value.len > 0;
+    if (!ph_bytes_to_u64(value, out_marked_us)) {
+        *out_marked_us = 0;
+    }
     return result;
 }
 
-/* A mailbox can come back with its id. */
-static int find_deleted_mailbox(const struct reading *r, bool *out_is_deleted, struct ph_error *err)
+/* A mailbox can come back with its id. An INBOX does so even without its own row: it is deleted before a name gets a new holder, and
+ * the mail that is written after that is theirs. */
+static int find_deleted_mailbox(const struct reading *r, struct ph_reconcile_row *row, struct ph_error *err)
 {
+    struct ph_mailboxes *mailboxes = r->round->mailboxes;
     struct ph_value params[1];
     const struct ph_db_read read = ph_store_mailbox_by_id_read(r->mailbox, params);
     PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
-    PH_TRY(read_mark(r, NULL, out_is_deleted, err));
-    if (!*out_is_deleted) {
+    uint64_t marked_us;
+    PH_TRY(read_mark(r, NULL, &marked_us, err));
+    if (marked_us == 0) {
         return PH_OK;
     }
-    PH_TRY(ph_db_query_values(r->round->mailboxes->db, read.stmt, read.params, read.param_count, &rows, err));
-    const int result = ph_rows_next(rows, err);
-    *out_is_deleted = result == 0;
+    PH_TRY(ph_db_query_values(mailboxes->db, read.stmt, read.params, read.param_count, &rows, err));
+    int result = ph_rows_next(rows, err);
+    if (result == 0 && row->state.row.written_us > marked_us) {
+        result = ph_catalog_is_reused_inbox(mailboxes, r->mailbox, err);
+    }
+    row->facts.is_mailbox_deleted = result == 0;
     return result < 0 ? result : PH_OK;
 }
 
@@ -305,11 +315,11 @@ static int add_missing_facts(const struct reading *r, struct ph_reconcile_row *r
     }
     facts->has_content = result == PH_OK;
     if (!facts->is_listed && (facts->taken & (PH_FIX_PROBE | PH_FIX_RESTORE)) != 0) {
-        PH_TRY(read_mark(r, &row->id, &facts->was_unlisted, err));
+        uint64_t marked_us;
+        PH_TRY(read_mark(r, &row->id, &marked_us, err));
+        facts->was_unlisted = marked_us != 0;
     }
-    return !facts->is_listed && !facts->is_in_maildrop
-               ? find_deleted_mailbox(r, &facts->is_mailbox_deleted, err)
-               : PH_OK;
+    return !facts->is_listed && !facts->is_in_maildrop ? find_deleted_mailbox(r, row, err) : PH_OK;
 }
 
 static int find_missing_uidl(const struct reading *r, struct ph_reconcile_row *row, struct ph_error *err)

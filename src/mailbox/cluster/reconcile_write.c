@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Takes the steps of a round. Those with a timestamp or a condition of their own have a plan each, and the others share one. */
+#include <inttypes.h>
+
 #include "account/records.h"
 #include "base/local.h"
+#include "db/cluster.h"
 #include "db/optional.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/mend.h"
@@ -36,11 +39,13 @@ struct ph_bytes ph_reconcile_mark_key(const struct ph_uuid *mailbox, const struc
     return ph_bytes_str(ph_arena_printf(arena, "#%s/%s", first, second));
 }
 
-/* It is written before the plan's removals. */
+/* It is written before the plan's removals. Its value is Cassandra's time in microseconds; earlier releases wrote 1. */
 static void mark(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *id,
                  struct ph_plan *plan)
 {
-    const struct ph_record_entry entry = {ph_reconcile_mark_key(mailbox, id, plan->arena), PH_BYTES("1")};
+    const char *time = ph_arena_printf(plan->arena, "%" PRIu64, ph_db_message_time_us(mailboxes->db));
+    const struct ph_record_entry entry = {ph_reconcile_mark_key(mailbox, id, plan->arena),
+                                          ph_bytes_str(time)};
     ph_record_put_expiring(mailboxes->db, plan, PH_RECORD_UNLISTED, PH_BYTES(""), &entry, MARK_SECONDS);
 }
 

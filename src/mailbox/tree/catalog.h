@@ -118,6 +118,9 @@ int ph_catalog_recover_all(struct ph_mailboxes *mailboxes, size_t *out_count,
 /* Returns 1 if the mailbox ID was deleted with its account in the last 60 days, and has no owner now. Otherwise 0, or an error. */
 int ph_catalog_was_removed(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                            struct ph_error *err) PH_MUST_USE;
+/* Returns 1 if the mailbox ID was emptied for the next holder of a name, who has it as their INBOX. Otherwise 0, or an error. */
+int ph_catalog_is_reused_inbox(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
+                               struct ph_error *err) PH_MUST_USE;
 /* Deletes a mailbox of an account that was removed, with its messages. */
 int ph_catalog_purge(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                      struct ph_error *err) PH_MUST_USE;

@@ -154,18 +154,23 @@ struct sweep {
     struct ph_uuid ids[]; /* followed by the user and the owner */
 };
 
+static bool is_inbox_of(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *id)
+{
+    struct ph_mailbox_row row;
+    ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &row);
+    return ph_uuid_eq(&row.id, id);
+}
+
 /* Returns 1 if the mailbox ID of the removed USER has no owner. One with an own row, and the INBOX that the name derives now, may be
  * the next user's. */
 static int is_ownerless(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *id,
                         struct ph_error *err)
 {
-    PH_LOCAL_ARENA(arena);
-    struct ph_mailbox_row row;
-    ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &row);
-    if (ph_uuid_eq(&row.id, id)) {
+    if (is_inbox_of(mailboxes, user, id)) {
         return PH_OK;
     }
-    row.id = *id;
+    PH_LOCAL_ARENA(arena);
+    struct ph_mailbox_row row = {.id = *id, .user = user, .name = PH_BYTES("INBOX")};
     const bool was_everywhere = ph_db_set_everywhere(true);
     int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &row, err);
     if (result == PH_ENOTFOUND) { /* a living account may have lost that row */
@@ -192,6 +197,15 @@ int ph_catalog_was_removed(struct ph_mailboxes *mailboxes, const struct ph_uuid 
     PH_TRY(ph_record_get(mailboxes->db, PH_RECORD_UNLISTED, PH_BYTES(""), removal_key(id, &arena), &arena,
                          &user, err));
     return user.len == 0 ? PH_OK : is_ownerless(mailboxes, user, id, err);
+}
+
+int ph_catalog_is_reused_inbox(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_bytes user = {0};
+    PH_TRY(ph_record_get(mailboxes->db, PH_RECORD_UNLISTED, PH_BYTES(""), removal_key(id, &arena), &arena,
+                         &user, err));
+    return user.len > 0 && is_inbox_of(mailboxes, user, id) ? 1 : 0;
 }
 
 static int sweep_one(const struct sweep *sweep, const struct ph_uuid *id, struct ph_arena *arena,
