@@ -232,6 +232,9 @@ enum ph_step ph_imap_news(struct ph_conn *conn, struct ph_imap_session *session,
     if (news->changes.is_withdrawn) {
         return ph_imap_hang_up_withdrawn(conn);
     }
+    if (news->changes.is_outdated) {
+        return ph_imap_hang_up_outdated(conn);
+    }
     session->is_read_only = ph_view_is_read_only(session->view);
     if (news->changes.has_keywords) {
         ph_imap_put_flag_lines(conn, session);

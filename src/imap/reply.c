@@ -188,6 +188,11 @@ enum ph_step ph_imap_hang_up_withdrawn(struct ph_conn *conn)
     return ph_imap_hang_up(conn, "The selected mailbox is no longer shared with you", "mailbox not shared");
 }
 
+enum ph_step ph_imap_hang_up_outdated(struct ph_conn *conn)
+{
+    return ph_imap_hang_up(conn, "The selected mailbox has a new UIDVALIDITY", "uidvalidity changed");
+}
+
 void ph_imap_resume(void *conn)
 {
     ph_conn_resume(conn);

@@ -145,7 +145,8 @@ static bool is_allowed_before_tls(const struct ph_conn *conn, const struct ph_im
            row->run == ph_imap_logout || (row->run == ph_imap_id && ph_conn_may_name_client(conn));
 }
 
-/* Others may withdraw the right to a mailbox of theirs while it is selected. False: *OUT_STEP is to be returned. */
+/* Others may withdraw the right to a mailbox of theirs while it is selected, and an import may replace its UIDVALIDITY.
+ * False: *OUT_STEP is to be returned. */
 static bool may_still_read(struct ph_conn *conn, struct ph_imap_session *session, enum ph_step *out_step)
 {
     struct ph_error err = {0};
@@ -153,6 +154,8 @@ static bool may_still_read(struct ph_conn *conn, struct ph_imap_session *session
     session->is_read_only = ph_view_is_read_only(session->view);
     if (result == PH_EDENIED || result == PH_ENOTFOUND) {
         *out_step = ph_imap_hang_up_withdrawn(conn);
+    } else if (result == PH_ECONFLICT) {
+        *out_step = ph_imap_hang_up_outdated(conn);
     } else if (result != PH_OK) {
         *out_step = ph_imap_fail(conn, session, &err);
     }

@@ -194,6 +194,7 @@ enum ph_step ph_imap_hang_up(struct ph_conn *conn, const char *text, const char 
 
 /* Of a mailbox that its owner lets the user read no more. */
 enum ph_step ph_imap_hang_up_withdrawn(struct ph_conn *conn);
+enum ph_step ph_imap_hang_up_outdated(struct ph_conn *conn);
 
 /* ---- For handlers ---- */
 

@@ -80,6 +80,7 @@ struct ph_mailboxes {
     _Atomic bool has_vault;
     struct ph_removals removals;
     atomic_uint last_uid_validity;
+    atomic_uint uid_validity_changes[1024]; /* by a hash of the owner: see ph_uid_validity_changes */
     unsigned vault_quota_percent;
 };
 

@@ -60,6 +60,47 @@ static int look(struct adopting *a, struct ph_error *err)
     return result;
 }
 
+/* Reads both rows of a mailbox from every datacenter. Read repair stores them there before an announcement or an imported UID arrives. */
+static int replicate(struct ph_db *db, const struct ph_mailbox_row *row, struct ph_arena *arena,
+                     struct ph_error *err)
+{
+    struct ph_mailbox_row by_name = *row;
+    struct ph_mailbox_row by_id = *row;
+    struct ph_error cause = {0};
+    int result = ph_store_mailbox_get(db, &by_name, &cause);
+    if (result == PH_OK || result == PH_ENOTFOUND) {
+        result = ph_store_mailbox_get_by_id(db, arena, &by_id, &cause);
+    }
+    if (result != PH_OK && result != PH_ENOTFOUND) {
+        *err = cause;
+        return result;
+    }
+    return PH_OK;
+}
+
+/* Applies PLAN, which replaces the UIDVALIDITY of ROW, and notifies the caches and sessions of all servers. */
+static int apply_uid_validity(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                              struct ph_plan *plan, struct ph_error *err)
+{
+    int result = ph_db_apply(mailboxes->db, plan, err);
+    if (result == PH_OK && ph_db_reads_everywhere()) {
+        result = replicate(mailboxes->db, row, plan->arena, err);
+    }
+    ph_path_cache_drop(mailboxes->paths, row);
+    ph_shares_forget(mailboxes);
+    ph_uid_validity_note_change(mailboxes, row->user);
+    /* A plan that failed may have been applied. */
+    struct ph_plan announcement;
+    ph_plan_init(&announcement, plan->arena);
+    ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &announcement,
+                             PH_ACCOUNT_VALIDITY_CHANGED, row->user);
+    struct ph_error ignored = {0};
+    const int announced = announcement.count > 0
+                              ? ph_db_apply(mailboxes->db, &announcement, result == PH_OK ? err : &ignored)
+                              : PH_OK;
+    return result == PH_OK ? announced : result;
+}
+
 /* The mailbox as it is wanted. PH_ECONFLICT: it was made, or got a message, since we looked. */
 static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_error *err)
 {
@@ -80,8 +121,6 @@ static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_erro
                       &(struct ph_feed_name){PH_FEED_CREATED, a->row.name, {0}});
     } else if (takes_over) {
         ph_store_mailbox_set_uid_validity(&plan, &a->row);
-        ph_account_announce_with(ph_mailboxes_account_states(a->mailboxes), &plan,
-                                 PH_ACCOUNT_VALIDITY_CHANGED, a->row.user);
     }
     result = result != PH_OK || a->exists ? result
                                           : ph_note_name_change(a->mailboxes, a->row.user, &a->row.id,
@@ -99,7 +138,9 @@ static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_erro
         }
         ph_path_cache_drop(a->mailboxes->paths, &a->row);
     }
-    if (result == PH_OK && plan.count > 0) {
+    if (result == PH_OK && a->exists && takes_over) {
+        result = apply_uid_validity(a->mailboxes, &a->row, &plan, err);
+    } else if (result == PH_OK && plan.count > 0) {
         result = ph_db_apply(a->mailboxes->db, &plan, err);
         ph_path_cache_drop(a->mailboxes->paths, &a->row);
         ph_shares_forget(a->mailboxes); /* which have the UIDVALIDITY too */
@@ -139,11 +180,7 @@ int ph_mailbox_renew_uid_validity(struct ph_mailboxes *mailboxes, struct ph_mail
         row.uid_validity = mailbox->uid_validity + 1;
     }
     ph_store_mailbox_replace_uid_validity(&plan, &row, mailboxes->caps.has_transactions);
-    ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VALIDITY_CHANGED,
-                             row.user);
-    const int result = ph_db_apply(mailboxes->db, &plan, err);
-    ph_path_cache_drop(mailboxes->paths, &row);
-    ph_shares_forget(mailboxes);
+    const int result = apply_uid_validity(mailboxes, &row, &plan, err);
     ph_arena_fini(&arena);
     if (result == PH_OK) {
         mailbox->uid_validity = row.uid_validity;

@@ -34,7 +34,7 @@ int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *acc
                      struct ph_arena *arena, struct ph_adoption *out_adoption,
                      struct ph_error *err) PH_MUST_USE;
 
-/* Gives MAILBOX a higher UIDVALIDITY. UIDs, UIDLs and import records stay. An IMAP session sees it at its next SELECT. */
+/* Gives MAILBOX a higher UIDVALIDITY. UIDs, UIDLs and import records stay. IMAP sessions that have it selected end. */
 int ph_mailbox_renew_uid_validity(struct ph_mailboxes *mailboxes, struct ph_mailbox *mailbox,
                                   struct ph_error *err) PH_MUST_USE;
 

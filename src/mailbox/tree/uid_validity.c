@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/tree/uid_validity.h"
 
+#include "base/hash.h"
+#include "base/local.h"
 #include "store/mailbox/counter.h"
 
 static unsigned now_s(const struct ph_mailboxes *mailboxes)
@@ -50,4 +52,47 @@ void ph_uid_validity_adopt(struct ph_mailboxes *mailboxes, uint32_t value, struc
     if (value > now) {
         ph_store_uid_validity_raise(plan, value);
     }
+}
+
+static atomic_uint *changes_of(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+{
+    const size_t slots = sizeof mailboxes->uid_validity_changes / sizeof mailboxes->uid_validity_changes[0];
+    return &mailboxes->uid_validity_changes[ph_hash_bytes(user) % slots];
+}
+
+void ph_uid_validity_note_change(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+{
+    atomic_fetch_add(changes_of(mailboxes, user), 1);
+}
+
+unsigned ph_uid_validity_changes(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+{
+    return atomic_load(changes_of(mailboxes, user));
+}
+
+bool ph_uid_validity_is_cached(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox)
+{
+    struct ph_mailbox_row row = {.user = mailbox->user, .name = mailbox->name};
+    return ph_path_cache_guess(mailboxes->paths, &row) && ph_uuid_eq(&row.id, &mailbox->id) &&
+           row.uid_validity == mailbox->uid_validity;
+}
+
+int ph_uid_validity_has_changed(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                                bool *out_has_changed, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_mailbox_row row = {.user = mailbox->user, .name = mailbox->name};
+    struct ph_error cause = {0};
+    /* SELECT and imports use the row by name, and an interrupted plan may have written only that one. */
+    int result = ph_store_mailbox_get(mailboxes->db, &row, &cause);
+    if (result == PH_ENOTFOUND || (result == PH_OK && !ph_uuid_eq(&row.id, &mailbox->id))) {
+        row.id = mailbox->id;
+        result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &row, &cause);
+    }
+    *out_has_changed = result == PH_OK && row.uid_validity != mailbox->uid_validity;
+    if (result != PH_OK && result != PH_ENOTFOUND) {
+        *err = cause;
+        return result;
+    }
+    return PH_OK;
 }

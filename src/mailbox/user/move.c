@@ -20,6 +20,7 @@
 #include "mailbox/tree/deleted_logs.h"
 #include "mailbox/tree/mailbox_delete-private.h"
 #include "mailbox/tree/retired_ids.h"
+#include "mailbox/tree/uid_validity.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/quotas.h"
 #include "store/cluster/catch_up.h"
@@ -104,6 +105,7 @@ void ph_mailboxes_note_change(struct ph_mailboxes *mailboxes, enum ph_account_st
     } else if (state == PH_ACCOUNT_VALIDITY_CHANGED) {
         ph_path_cache_clear(mailboxes->paths);
         ph_shares_forget(mailboxes);
+        ph_uid_validity_note_change(mailboxes, user);
     } else if (state == PH_ACCOUNT_VACATION_CHANGED) {
         ph_vacation_forget_cached(mailboxes);
     } else if (state == PH_ACCOUNT_QUOTA_CHANGED) {

@@ -51,7 +51,7 @@ struct ph_view_rows {
 int ph_view_rows_begin(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                        unsigned wants, struct ph_view_rows **out_rows, struct ph_error *err)
 {
-    int result = ph_view_check(session, err);
+    int result = ph_view_check_rights(session, err);
     if (result != PH_OK) {
         return result;
     }

@@ -23,7 +23,9 @@ struct ph_view_session {
     uint64_t seen_generation; /* of the view, when it was last looked at */
     uint64_t highest_modseq;  /* told */
     unsigned seen_words;
-    unsigned rights; /* of its user, as they were when it was last looked at them */
+    unsigned rights;               /* of its user, as they were when it was last looked at them */
+    unsigned uid_validity_changes; /* ph_uid_validity_changes when its UIDVALIDITY was last confirmed */
+    bool is_outdated;              /* the mailbox has another UIDVALIDITY */
     bool is_examine;
     bool hides_recent;
     bool owes_expunges; /* messages are gone that the client counts still */
@@ -39,6 +41,9 @@ struct ph_view_session {
     void *watch_ctx;
     bool was_woken;
 };
+
+/* Does the part of ph_view_check that concerns rights. */
+int ph_view_check_rights(struct ph_view_session *session, struct ph_error *err) PH_MUST_USE;
 
 /* With the view's lock: tells those who wait. */
 void ph_view_sessions_wake(struct ph_view *view);

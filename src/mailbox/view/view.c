@@ -5,15 +5,21 @@
  * The snapshot is the view's own list as it was at the last sync, which costs a pointer; the view copies what it changes.
  * Only where messages are gone that may not be reported yet, or came below one that is known, the session has a list of its
  * own: what it counts, with the flags that are now.
+ *
+ * An import can give the mailbox another UIDVALIDITY, and then use its UIDs again. IMAP cannot report that, so the session must end.
+ * It reads the UIDVALIDITY after such a change is announced. An announcement can be late or lost, so it also reads it before it
+ * accepts a message below its UIDNEXT.
  */
 #include "mailbox/view/view.h"
 
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/name.h"
+#include "mailbox/tree/uid_validity.h"
 #include "mailbox/view/session.h"
 
 /* ---- Opening ---- */
@@ -49,6 +55,10 @@ static struct ph_view_session *session_new(struct ph_mailboxes *mailboxes, const
     copy_text(&at, &session->mailbox.user);
     copy_text(&at, &session->mailbox.name);
     copy_text(&at, &session->access.user);
+    /* The caller may have found MAILBOX before the last change. */
+    const unsigned changes = ph_uid_validity_changes(mailboxes, mailbox->user);
+    session->uid_validity_changes =
+        changes != 0 && ph_uid_validity_is_cached(mailboxes, mailbox) ? changes : 0;
     return session;
 }
 
@@ -230,7 +240,7 @@ unsigned ph_view_rights(const struct ph_view_session *session)
     return session->rights;
 }
 
-int ph_view_check(struct ph_view_session *session, struct ph_error *err)
+int ph_view_check_rights(struct ph_view_session *session, struct ph_error *err)
 {
     unsigned rights = 0;
     int result = ph_rights_check(session->mailboxes, &session->access, &session->mailbox, PH_RIGHT_READ, err);
@@ -242,6 +252,24 @@ int ph_view_check(struct ph_view_session *session, struct ph_error *err)
         session->owes_flags = true;
     }
     return result;
+}
+
+/* Reads the UIDVALIDITY if a change was announced, or with IS_SUSPECT. PH_ECONFLICT: it is no longer the session's. */
+static int check_uid_validity(struct ph_view_session *session, bool is_suspect, struct ph_error *err)
+{
+    const unsigned changes = ph_uid_validity_changes(session->mailboxes, session->mailbox.user);
+    if (!session->is_outdated && (is_suspect || changes != session->uid_validity_changes)) {
+        PH_TRY(
+            ph_uid_validity_has_changed(session->mailboxes, &session->mailbox, &session->is_outdated, err));
+        session->uid_validity_changes = changes;
+    }
+    return session->is_outdated ? ph_fail(err, PH_ECONFLICT, "the mailbox has a new UIDVALIDITY") : PH_OK;
+}
+
+int ph_view_check(struct ph_view_session *session, struct ph_error *err)
+{
+    PH_TRY(ph_view_check_rights(session, err));
+    return check_uid_validity(session, false, err);
 }
 
 const struct ph_mailbox *ph_view_mailbox(const struct ph_view_session *session)
@@ -409,6 +437,7 @@ struct report {
     uint32_t last_known; /* the highest UID that the client knows */
     bool has_low;        /* something came below it */
     bool has_new;
+    bool may_reuse_uid; /* a message that the client does not know is below its UIDNEXT */
 };
 
 /* Room for one more in a list that doubles: its length is a power of two when it is full. */
@@ -450,6 +479,8 @@ static void compare(struct report *report, const struct ph_view_list *now, bool 
     struct ph_view_difference one;
     ph_view_diff_begin(&diff, seen, now);
     while (ph_view_diff_next(&diff, &one)) {
+        report->may_reuse_uid |= one.now != NULL && one.now->uid < report->session->uid_next &&
+                                 (one.before == NULL || !ph_uuid_eq(&one.before->id, &one.now->id));
         if (one.before == NULL) {
             bool is_low = one.now->uid <= report->last_known;
             report->has_low = report->has_low || is_low;
@@ -520,6 +551,13 @@ static bool is_deleted(struct ph_view *view)
     return is;
 }
 
+/* Ends a sync that has not moved the session. After an error, the next sync reports everything. */
+static int stop_sync(const struct ph_view_session *session, int result, struct ph_view_changes *out_changes)
+{
+    *out_changes = (struct ph_view_changes){.is_outdated = session->is_outdated};
+    return session->is_outdated ? PH_OK : result;
+}
+
 int ph_view_sync(struct ph_view_session *session, enum ph_view_news what, bool allow_expunge,
                  struct ph_arena *arena, struct ph_view_changes *out_changes, struct ph_error *err)
 {
@@ -534,8 +572,7 @@ int ph_view_sync(struct ph_view_session *session, enum ph_view_news what, bool a
         result = look_elsewhere(session, what, err);
     }
     if (result != PH_OK) {
-        *out_changes = (struct ph_view_changes){0}; /* the next sync tells all */
-        return result;
+        return stop_sync(session, result, out_changes);
     }
     const uint32_t recent_before = count_recent(session);
     pthread_mutex_lock(&view->lock);
@@ -550,12 +587,11 @@ int ph_view_sync(struct ph_view_session *session, enum ph_view_news what, bool a
         (struct ph_view_changes){.is_deleted = view->is_deleted, .has_keywords = session->owes_flags};
     session->owes_flags = false;
     struct ph_view_list *now = NULL;
-    uint64_t highest_modseq = session->highest_modseq;
+    const uint64_t generation = view->generation;
+    const uint64_t highest_modseq = view->highest_modseq;
+    const uint32_t uid_next = view->uid_next;
     if (!is_same) {
         now = ph_view_list_ref(view->list);
-        session->seen_generation = view->generation;
-        highest_modseq = view->highest_modseq;
-        session->uid_next = view->uid_next;
         out_changes->has_keywords |= session->seen_words != view->keywords.word_count;
         session->seen_words = view->keywords.word_count;
         take_recent(session);
@@ -563,8 +599,16 @@ int ph_view_sync(struct ph_view_session *session, enum ph_view_news what, bool a
     pthread_mutex_unlock(&view->lock);
     if (now != NULL) {
         compare(&report, now, allow_expunge);
+        result = check_uid_validity(session, report.may_reuse_uid, err);
+        if (result != PH_OK) {
+            ph_view_list_unref(&now);
+            session->owes_flags = out_changes->has_keywords;
+            return stop_sync(session, result, out_changes);
+        }
         move(session, &report, now, allow_expunge);
         ph_view_list_unref(&now);
+        session->seen_generation = generation;
+        session->uid_next = uid_next;
         /* Whoever asks later what went since is to be told of these too. */
         session->highest_modseq = session->owes_expunges ? session->highest_modseq : highest_modseq;
     }
@@ -603,7 +647,9 @@ int ph_view_pick(struct ph_view_session *session, const struct ph_uid_range *uid
             if (seen->uid > uids[i].last) {
                 break;
             }
-            result = each(seen, ph_view_list_get(now, seen->uid), ctx);
+            const struct ph_view_message *current = ph_view_list_get(now, seen->uid);
+            /* After an import, the UID may belong to another message. */
+            result = each(seen, current != NULL && ph_uuid_eq(&current->id, &seen->id) ? current : NULL, ctx);
         }
     }
     ph_view_list_unref(&now);

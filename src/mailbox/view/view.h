@@ -50,7 +50,8 @@ void ph_view_close(struct ph_view_session **session);
 bool ph_view_is_read_only(const struct ph_view_session *session);
 /* What the user may do there (enum ph_right), as of the last sync or check. */
 unsigned ph_view_rights(const struct ph_view_session *session);
-/* Before each command that tells of messages: whether the user may still read them. One's own mailbox costs nothing. */
+/* Before each command that tells of messages: whether the user may still read them. One's own mailbox costs nothing, except for
+ * one read after an import has replaced a UIDVALIDITY. PH_ECONFLICT: it was this mailbox's, and the session must be closed. */
 int ph_view_check(struct ph_view_session *session, struct ph_error *err) PH_MUST_USE;
 const struct ph_mailbox *ph_view_mailbox(const struct ph_view_session *session);
 
@@ -152,10 +153,11 @@ struct ph_view_changes {
     bool has_keywords;  /* FLAGS is to be told, before the changes: there are new keywords, or other rights */
     bool is_deleted;    /* the mailbox is; what is left of it are numbers */
     bool is_withdrawn;  /* the user may not read it any more; nothing else is said */
+    bool is_outdated;   /* the mailbox has another UIDVALIDITY; nothing else is reported */
 };
 
 enum ph_view_news {
-    PH_VIEW_NEWS_KNOWN, /* what this process knows; never blocks, in one's own mailbox */
+    PH_VIEW_NEWS_KNOWN, /* what this process knows; blocks only to check rights or the UIDVALIDITY */
     PH_VIEW_NEWS_RECENT, /* from other nodes too, if the last look is older than the interval (IDLE, any command) */
     PH_VIEW_NEWS_NOW, /* from other nodes too (NOOP, CHECK) */
 };

@@ -11,7 +11,9 @@
 
 #include "db/statement_ids.h"
 #include "mailbox/acl/shares.h"
+#include "mailbox/mailbox-private.h"
 #include "mailbox/test_view.h"
+#include "mailbox/tree/adopt.h"
 #include "store/mailbox/acl.h"
 
 static int store_flags(struct ph_test_view *f, struct ph_view_session *session, uint32_t first, uint32_t last,
@@ -552,6 +554,76 @@ static void a_deleted_mailbox_is_said_to_be(void **state)
     ph_view_close(&session);
 }
 
+static void adopt(struct ph_test_view *f, const char *name)
+{
+    struct ph_error err = {0};
+    struct ph_adoption adoption;
+    assert_int_equal(ph_mailbox_adopt(f->mail.mailboxes, &f->access, f->access.user, ph_bytes_str(name), 777,
+                                      10, 0, &f->arena, &adoption, &err),
+                     PH_OK);
+    assert_true(adoption.keeps_uids);
+}
+
+static void a_new_uid_validity_ends_the_sessions_of_its_mailbox(void **state)
+{
+    struct ph_test_view *f = *state;
+    if (!ph_test_view_has_numbers(f)) {
+        return;
+    }
+    struct ph_error err = {0};
+    struct ph_mailbox box;
+    ph_test_view_deliver(f, 1);
+    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &f->access, f->access.user, PH_BYTES("Old"), &err),
+                     PH_OK);
+    ph_test_mail_open(&f->mail, "anna@example.org", "Old", &box);
+    ph_test_mail_open(&f->mail, "anna@example.org", "INBOX", &f->inbox);
+    struct ph_view_session *other = ph_test_view_open(f, &f->inbox, false);
+    struct ph_view_session *early = ph_test_view_open(f, &box, false);
+    adopt(f, "Old");
+    struct ph_view_session *late = ph_test_view_open(f, &box, false); /* with the old value */
+    ph_test_mail_open(&f->mail, "anna@example.org", "Old", &box);
+    struct ph_view_session *current = ph_test_view_open(f, &box, false);
+    assert_int_equal(ph_view_check(early, &err), PH_ECONFLICT);
+    assert_true(ph_test_view_sync(f, early, true).is_outdated);
+    assert_true(ph_test_view_sync(f, late, true).is_outdated);
+    assert_false(ph_test_view_sync(f, current, true).is_outdated);
+    assert_false(ph_test_view_sync(f, other, true).is_outdated);
+    ph_view_close(&other);
+    ph_view_close(&early);
+    ph_view_close(&late);
+    ph_view_close(&current);
+}
+
+static void a_reused_uid_ends_a_session_without_an_announcement(void **state)
+{
+    struct ph_test_view *f = *state;
+    if (!ph_test_view_has_numbers(f)) {
+        return;
+    }
+    ph_test_view_deliver(f, 2);
+    ph_test_mail_open(&f->mail, "anna@example.org", "INBOX", &f->inbox);
+    struct ph_view_session *knows_old = ph_test_view_open(f, &f->inbox, false);
+    struct ph_view_session *knows_none = ph_test_view_open(f, &f->inbox, false);
+    assert_int_equal(ph_test_view_expunge(f, knows_none, NULL, false), 2);
+    assert_int_equal(ph_test_view_sync(f, knows_none, true).exists, 0);
+    adopt(f, "INBOX");
+    memset(f->mail.mailboxes->uid_validity_changes, 0, sizeof f->mail.mailboxes->uid_validity_changes);
+
+    struct ph_error err = {0};
+    struct ph_plan plan;
+    struct ph_append message = {.origin = &(struct ph_append_origin){.uid = 1, .uid_limit = 9}};
+    ph_plan_init(&plan, &f->arena);
+    assert_int_equal(ph_test_mail_append(&f->mail, "anna@example.org", "INBOX", "Subject: tea\r\n\r\n",
+                                         "x\r\n", &message, &plan, &err),
+                     PH_OK);
+    assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &err), PH_OK);
+    assert_true(ph_test_view_sync(f, knows_none, true).is_outdated);
+    assert_int_equal(ph_test_view_expunge(f, knows_old, NULL, false), 0);
+    assert_true(ph_test_view_sync(f, knows_old, true).is_outdated);
+    ph_view_close(&knows_old);
+    ph_view_close(&knows_none);
+}
+
 static int run_suite(const struct ph_test_engine *engine)
 {
     const struct CMUnitTest tests[] = {
@@ -568,6 +640,8 @@ static int run_suite(const struct ph_test_engine *engine)
         VIEW_TEST(status_needs_no_session),
         VIEW_TEST(watchers_are_called_once),
         VIEW_TEST(a_deleted_mailbox_is_said_to_be),
+        VIEW_TEST(a_new_uid_validity_ends_the_sessions_of_its_mailbox),
+        VIEW_TEST(a_reused_uid_ends_a_session_without_an_announcement),
         VIEW_TEST(what_is_unmarked_at_the_same_instant_stays),
         VIEW_TEST(rights_hold_while_a_mailbox_is_open),
 #undef VIEW_TEST
