@@ -60,10 +60,13 @@ static int create(struct ph_jmap_call *call, const struct ph_jmap_record *record
 
 /* ---- Updating ---- */
 
+enum { REPEATS_MAX = 8 };
+
 /* Those with one patch. */
 struct group {
     const json_t *patch;
-    json_t *ids; /* as they were given */
+    json_t *ids;      /* as they were given */
+    unsigned repeats; /* how often other sessions have moved them away during the update */
 };
 
 static void refuse_all(struct ph_jmap_call *call, const json_t *ids, const char *where, int result,
@@ -79,8 +82,9 @@ static void refuse_all(struct ph_jmap_call *call, const json_t *ids, const char 
     *call->err = (struct ph_error){0};
 }
 
-/* The messages that are there; *OUT_IDS has their ids as they were given. Others are told as missing in WHERE. */
-static int find_all(struct ph_jmap_call *call, const json_t *given, const char *where,
+/* The messages that are there; *OUT_IDS has their ids as they were given. Others are told as missing in WHERE.
+ * IS_REPEAT: they existed when their update began, so a missing one counts as updated and then destroyed. */
+static int find_all(struct ph_jmap_call *call, const json_t *given, const char *where, bool is_repeat,
                     struct ph_email **out_emails, size_t *out_count, json_t **out_ids)
 {
     struct ph_uuid *ids = ph_arena_alloc(&call->arena, (json_array_size(given) + 1) * sizeof *ids);
@@ -112,7 +116,9 @@ static int find_all(struct ph_jmap_call *call, const json_t *given, const char *
     int result = ph_jmap_read_emails(call, ids, count, out_emails);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         id = json_array_get(known, i);
-        if ((*out_emails)[i].mailbox_count == 0) {
+        if ((*out_emails)[i].mailbox_count == 0 && is_repeat) {
+            ph_jmap_set_done(call, "updated", json_string_value(id), json_null());
+        } else if ((*out_emails)[i].mailbox_count == 0) {
             ph_jmap_set_error(call, where, json_string_value(id), "notFound", NULL, missing);
         } else {
             (*out_emails)[kept++] = (*out_emails)[i];
@@ -172,26 +178,39 @@ static json_t *side_effects(struct ph_jmap_call *call, const struct ph_jmap_chan
 static void update(struct ph_jmap_call *call, const struct group *group);
 
 /* One of them has no room for it; the others have. */
-static void update_each(struct ph_jmap_call *call, const json_t *patch, const json_t *ids)
+static void update_each(struct ph_jmap_call *call, const struct group *group, const json_t *ids)
 {
     size_t index;
     json_t *id;
     json_array_foreach(ids, index, id)
     {
-        const struct group one = {patch, json_pack("[O]", id)};
+        const struct group one = {group->patch, json_pack("[O]", id), group->repeats};
         update(call, &one);
         json_decref(one.ids);
     }
 }
 
+/* Applies the patch again to messages that another session has moved, from the mailboxes that have them now. */
+static void repeat_update(struct ph_jmap_call *call, const struct group *group)
+{
+    if (group->repeats <= REPEATS_MAX) {
+        update(call, group);
+        return;
+    }
+    const int result = ph_fail(call->err, PH_EBUSY, "other sessions keep moving the same messages");
+    refuse_all(call, group->ids, "notUpdated", result, &(struct ph_jmap_refusal){0});
+}
+
 static void update(struct ph_jmap_call *call, const struct group *group)
 {
+    const struct group again = {group->patch, json_array(), group->repeats + 1};
     struct ph_jmap_refusal refusal = {0};
     struct ph_jmap_change change;
     struct ph_email *emails = NULL;
     json_t *ids = NULL;
     size_t count = 0;
-    int result = find_all(call, group->ids, "notUpdated", &emails, &count, &ids);
+    int result = find_all(call, group->ids, "notUpdated", group->repeats > 0, &emails, &count, &ids);
+    bool *missed = ph_arena_zalloc(&call->arena, (count + 1) * sizeof *missed);
     if (result == PH_OK && ph_jmap_is_late(call->request)) {
         result = ph_jmap_refuse_late(&refusal);
     }
@@ -205,20 +224,28 @@ static void update(struct ph_jmap_call *call, const struct group *group)
         result = drop_forbidden(call, &change, "notUpdated", emails, &count, ids);
     }
     if (result == PH_OK && count > 0) {
-        result = ph_jmap_change(call, &change, emails, count, &refusal);
+        result = ph_jmap_change(call, &change, emails, count, missed, &refusal);
     }
     if (count > 1 && refusal.type != NULL && strcmp(refusal.type, "tooManyKeywords") == 0) {
         ph_jmap_forget_mail(call->request);
-        update_each(call, group->patch, ids);
+        update_each(call, group, ids);
     } else if (result != PH_OK) {
         refuse_all(call, ids, "notUpdated", result, &refusal);
     }
     for (size_t i = 0; result == PH_OK && i < count; i++) {
-        ph_jmap_set_done(call, "updated", json_string_value(json_array_get(ids, i)),
-                         side_effects(call, &change, &emails[i]));
+        if (missed[i]) {
+            json_array_append(again.ids, json_array_get(ids, i));
+        } else {
+            ph_jmap_set_done(call, "updated", json_string_value(json_array_get(ids, i)),
+                             side_effects(call, &change, &emails[i]));
+        }
     }
     json_decref(ids);
     ph_jmap_forget_mail(call->request);
+    if (json_array_size(again.ids) > 0) {
+        repeat_update(call, &again);
+    }
+    json_decref(again.ids);
 }
 
 static void update_all(struct ph_jmap_call *call, json_t *updates)
@@ -256,7 +283,7 @@ static void destroy_all(struct ph_jmap_call *call, json_t *given)
     for (void *at = json_object_iter(given); at != NULL; at = json_object_iter_next(given, at)) {
         json_array_append_new(strings, json_string(json_object_iter_key(at)));
     }
-    int result = find_all(call, strings, "notDestroyed", &emails, &count, &ids);
+    int result = find_all(call, strings, "notDestroyed", false, &emails, &count, &ids);
     if (result == PH_OK) {
         result = drop_forbidden(call, NULL, "notDestroyed", emails, &count, ids);
     }

@@ -458,27 +458,37 @@ int ph_jmap_catch_up(struct ph_jmap_call *call, const struct ph_jmap_change *cha
     return result;
 }
 
+/* Copies or moves the EMAILS that go along WAY, and sets OUT_MISSED for those that have left its source since they were read. */
+static int transfer(struct ph_jmap_call *call, const struct way *way, bool is_move,
+                    const struct ph_email *emails, size_t count, struct ph_uuid *ids, bool *out_missed)
+{
+    const size_t going = pick(emails, count, way->from, goes, way, ids);
+    if (going == 0) {
+        return PH_OK;
+    }
+    bool *missed = ph_arena_alloc(&call->arena, going * sizeof *missed);
+    PH_TRY(ph_message_copy_or_move(call->request->jmap->mailboxes, &call->request->access, way->from, ids,
+                                   going, way->to, is_move, missed, call->err));
+    for (size_t i = 0, next = 0; i < count && next < going; i++) {
+        if (ph_uuid_eq(&emails[i].id, &ids[next])) {
+            out_missed[i] |= missed[next++];
+        }
+    }
+    return PH_OK;
+}
+
 static int change_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_change *change,
                             const struct ph_email *emails, size_t count,
-                            const struct ph_jmap_folders *folders, struct ph_uuid *ids)
+                            const struct ph_jmap_folders *folders, struct ph_uuid *ids, bool *out_missed)
 {
-    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
-    const struct ph_access *access = &call->request->access;
     int result = PH_OK;
     for (size_t from = 0; from < folders->count; from++) {
         bool has_some = pick(emails, count, &folders->mailboxes[from], NULL, NULL, ids) > 0;
         for (size_t to = 0; has_some && result == PH_OK && to < change->added_count; to++) {
             const struct way way = {&folders->mailboxes[from], change->added[to]};
-            size_t going = pick(emails, count, way.from, goes, &way, ids);
-            size_t copied;
             /* A move of the last keeps the message in one place at every moment that others see. */
             bool is_move = to + 1 == change->added_count && !stays_in(change, way.from);
-            if (going > 0) {
-                result = is_move ? ph_message_move(mailboxes, access, way.from, ids, going, way.to, &copied,
-                                                   call->err)
-                                 : ph_message_copy(mailboxes, access, way.from, ids, going, way.to, &copied,
-                                                   call->err);
-            }
+            result = transfer(call, &way, is_move, emails, count, ids, out_missed);
         }
     }
     return result == PH_OK ? leave_mailboxes(call, change, emails, count, folders, ids) : result;
@@ -593,7 +603,8 @@ static bool has_room_for(struct ph_jmap_call *call, const struct ph_jmap_change 
 }
 
 int ph_jmap_change(struct ph_jmap_call *call, const struct ph_jmap_change *change,
-                   const struct ph_email *emails, size_t count, struct ph_jmap_refusal *out_refusal)
+                   const struct ph_email *emails, size_t count, bool *out_missed,
+                   struct ph_jmap_refusal *out_refusal)
 {
     const struct ph_jmap_folders *folders;
     struct ph_uuid *ids = ph_arena_alloc(&call->arena, (count + 1) * sizeof *ids);
@@ -621,7 +632,7 @@ int ph_jmap_change(struct ph_jmap_call *call, const struct ph_jmap_change *chang
         *call->err = (struct ph_error){0};
         return refuse_keywords(out_refusal, PH_ELIMIT);
     }
-    return result == PH_OK ? change_mailboxes(call, change, emails, count, folders, ids) : result;
+    return result == PH_OK ? change_mailboxes(call, change, emails, count, folders, ids, out_missed) : result;
 }
 
 int ph_jmap_destroy(struct ph_jmap_call *call, const struct ph_email *emails, size_t count)

@@ -52,9 +52,10 @@ int ph_jmap_preserve_keywords(struct ph_jmap_call *call, const struct ph_jmap_fo
 /* Reports whether CHANGE can alter keywords that it does not name, because the user may not set them in one of the mailboxes. */
 bool ph_jmap_may_alter_keywords(const struct ph_jmap_folders *folders, const struct ph_jmap_change *change,
                                 const struct ph_email *email);
-/* Of messages that are there. PH_EINVALID with *OUT_REFUSAL, before anything is done: one of them would be in no mailbox. */
+/* Of messages that are there. PH_EINVALID with *OUT_REFUSAL, before anything is done: one of them would be in no mailbox.
+ * Sets OUT_MISSED, which the caller zeroes, for each message that another session has moved or deleted before it reached an added mailbox. */
 int ph_jmap_change(struct ph_jmap_call *call, const struct ph_jmap_change *change,
-                   const struct ph_email *emails, size_t count,
+                   const struct ph_email *emails, size_t count, bool *out_missed,
                    struct ph_jmap_refusal *out_refusal) PH_MUST_USE;
 int ph_jmap_destroy(struct ph_jmap_call *call, const struct ph_email *emails, size_t count) PH_MUST_USE;
 

@@ -76,7 +76,8 @@ static void replace_targets(struct ph_copying *c, struct ph_plan *plan)
 /* Undo the copies whose source was expunged in the meantime: that expunge may have missed the copy and
  * removed the content. An expunge that has not yet removed the source row will see the copy.
  * A copy in a held vault stays: that expunge may have relied on it, and cannot have removed the content. So does the
- * vault copy for a deletion record, on which another server that finishes the same record may have relied. */
+ * vault copy for a deletion record, on which another server that finishes the same record may have relied.
+ * A copy that another session has already moved or deleted counts as made, so that the caller does not repeat it. */
 static int take_back_orphans(struct ph_copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
 {
     /* Keep c->sources unchanged: a move removes only the rows that it read first. */
@@ -96,16 +97,18 @@ static int take_back_orphans(struct ph_copying *c, bool is_move, struct ph_plan 
         }
         next++;
         /* An unlisted row may have been partly expunged, so it does not keep the content alive. */
-        if (now[i].exists || is_needed || (c->targets[i].exists && (is_move || !c->makes_row[i]))) {
-            c->done[kept++] = c->ids[i];
-        } else {
+        size_t undone = 0;
+        if (!now[i].exists && !is_needed && !(c->targets[i].exists && (is_move || !c->makes_row[i]))) {
             struct ph_news_item *item = ph_arena_zalloc(&c->arena, sizeof *item);
             const struct ph_value *modseq;
-            size_t found;
             *item = (struct ph_news_item){.id = c->ids[i], .uid = c->numbers[i].uid};
-            c->numbers[i] = (struct ph_numbers){0, 0};
             ph_quota_free_up(c->mailboxes, c->to->user, plan);
-            result = ph_expunge_listed(c->mailboxes, &c->to->id, item, 1, false, plan, &found, &modseq, err);
+            result = ph_expunge_listed(c->mailboxes, &c->to->id, item, 1, false, plan, &undone, &modseq, err);
+        }
+        if (undone == 0) {
+            c->done[kept++] = c->ids[i];
+        } else {
+            c->numbers[i] = (struct ph_numbers){0, 0};
         }
     }
     c->done_count = result == PH_OK ? kept : 0;

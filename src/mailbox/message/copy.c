@@ -366,7 +366,8 @@ static int create_if_inbox(struct ph_mailboxes *mailboxes, const struct ph_mailb
 
 static int transfer_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                         const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
-                        const struct ph_mailbox *to, bool is_move, size_t *out_count, struct ph_error *err)
+                        const struct ph_mailbox *to, bool is_move, size_t *out_count, bool *out_missed,
+                        struct ph_error *err)
 {
     unsigned to_rights = 0;
     int result = ph_message_check_transfer(mailboxes, access, from, to, is_move, &to_rights, err);
@@ -377,6 +378,9 @@ static int transfer_all(struct ph_mailboxes *mailboxes, const struct ph_access *
     struct ph_numbers *numbers = ph_zalloc((count + 1) * sizeof *numbers);
     result =
         ph_message_transfer(mailboxes, from, ids, count, to, to_rights, is_move, numbers, out_count, err);
+    for (size_t i = 0; out_missed != NULL && i < count; i++) {
+        out_missed[i] = *out_count < count && numbers[i].uid == 0;
+    }
     free(numbers);
     if (result == PH_OK && *out_count > 0) {
         ph_message_tell_transfer(mailboxes, access, from, ids, count, to, is_move);
@@ -389,12 +393,19 @@ int ph_message_copy(struct ph_mailboxes *mailboxes, const struct ph_access *acce
                     const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
                     const struct ph_mailbox *to, size_t *out_count, struct ph_error *err)
 {
-    return transfer_all(mailboxes, access, from, ids, count, to, false, out_count, err);
+    return transfer_all(mailboxes, access, from, ids, count, to, false, out_count, NULL, err);
 }
 
 int ph_message_move(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                     const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
                     const struct ph_mailbox *to, size_t *out_count, struct ph_error *err)
 {
-    return transfer_all(mailboxes, access, from, ids, count, to, true, out_count, err);
+    return transfer_all(mailboxes, access, from, ids, count, to, true, out_count, NULL, err);
+}
+
+int ph_message_copy_or_move(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
+                            const struct ph_mailbox *to, bool is_move, bool *out_missed, struct ph_error *err)
+{
+    return transfer_all(mailboxes, access, from, ids, count, to, is_move, &(size_t){0}, out_missed, err);
 }

@@ -26,6 +26,11 @@ int ph_message_copy(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 int ph_message_move(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                     const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
                     const struct ph_mailbox *to, size_t *out_count, struct ph_error *err) PH_MUST_USE;
+/* Does either, and reports for each of IDS in OUT_MISSED whether it was skipped because FROM no longer had it. */
+int ph_message_copy_or_move(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
+                            const struct ph_mailbox *to, bool is_move, bool *out_missed,
+                            struct ph_error *err) PH_MUST_USE;
 
 enum ph_flags_how { PH_FLAGS_ADD, PH_FLAGS_REMOVE, PH_FLAGS_REPLACE };
 
