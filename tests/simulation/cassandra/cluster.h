@@ -82,7 +82,8 @@ void sim_cassandra_add_datacenter(const char *keyspace);
 
 /* Deletes one of TABLE's rows of messages on all replicas, as an operator can. Returns false if it has none. */
 bool sim_cassandra_delete_row(const char *table, uint64_t choice);
-/* Reports whether TABLE has a live row that was last written before TIME, and describes it in OUT. */
-bool sim_cassandra_find_row_before(const char *table, int64_t time, struct ph_buf *out);
+/* Reports whether TABLE has a live row that was last written before TIME, and describes it in OUT. With NEEDS_VALUE, it skips
+ * rows that have only their key. */
+bool sim_cassandra_find_row_before(const char *table, int64_t time, bool needs_value, struct ph_buf *out);
 
 #endif

@@ -93,11 +93,23 @@ static void describe(const struct live_row *found, struct ph_buf *out)
     }
 }
 
-bool sim_cassandra_find_row_before(const char *table, int64_t time, struct ph_buf *out)
+static bool has_value(const struct live_row *found)
+{
+    for (size_t i = 0; i < found->row->cells.count; i++) {
+        const struct cql_cell *cell = &found->row->cells.items[i];
+        if (!cell->is_tombstone && cell->column != CQL_ROW_MARKER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sim_cassandra_find_row_before(const char *table, int64_t time, bool needs_value, struct ph_buf *out)
 {
     live_rows rows = find_rows(table);
     size_t at = 0;
-    while (at < rows.count && rows.items[at].written >= SIM_EPOCH + time) {
+    while (at < rows.count &&
+           (rows.items[at].written >= SIM_EPOCH + time || (needs_value && !has_value(&rows.items[at])))) {
         at++;
     }
     const bool is_found = at < rows.count;

@@ -150,6 +150,18 @@ static bool may_leave_orphans(void)
     return false;
 }
 
+/* After an outage beyond gc_grace_seconds, a read repair can return the key of a deleted row, and a full repair the rest. If a second such
+ * outage comes first and purges the other side's deletion too, only the key returns (docs/cluster/repair.md#removing-orphaned-content). */
+static bool may_leave_keys(void)
+{
+    unsigned outages = 0;
+    for (size_t i = 0; i < sim_history.events.count; i++) {
+        const struct sim_event *event = sim_history.events.items[i];
+        outages += strcmp(event->text, "cut-beyond-grace") == 0 ? 1 : 0;
+    }
+    return outages > 1;
+}
+
 /* Describes content or a row that is older than all remaining mail, or returns NULL. Other tables keep rows on purpose. */
 static const char *find_orphan(void)
 {
@@ -173,8 +185,9 @@ static const char *find_orphan(void)
         const bool may_return =
             sim_cassandra_incomplete_until() > 0 &&
             ph_bytes_has_word(PH_BYTES("textblock textindex viewsnapshot"), ph_bytes_str(tables[i]));
+        const bool needs_value = strcmp(tables[i], "imapuidtable") == 0 && may_leave_keys();
         if (!may_stay && !may_return &&
-            sim_cassandra_find_row_before(tables[i], sim_now() - ORPHAN_AGE, &row)) {
+            sim_cassandra_find_row_before(tables[i], sim_now() - ORPHAN_AGE, needs_value, &row)) {
             return sim_printf("a row of %s %s", tables[i], ph_buf_cstr(&row));
         }
     }
