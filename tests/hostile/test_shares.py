@@ -8,6 +8,7 @@ import json
 import pathlib
 import smtplib
 import socket
+import time
 
 import pytest
 
@@ -153,20 +154,30 @@ def test_the_connections_of_one_account_take_turns_with_other_users():
                 pass
             return client
 
+        def noop(client):
+            client.send("d NOOP")
+            assert client.read().startswith("d OK")
+
+        def has_result(client):
+            with contextlib.suppress(BlockingIOError):
+                return b"c OK" in client.socket.recv(4096, socket.MSG_PEEK)
+            return False
+
         server.deliver(b"".join(b"X-Field: %d\r\n" % number for number in range(3000)) + MESSAGE, AL)
         busy, other = [session(AL) for _ in range(40)], session(BEA)
         for client in busy:
             client.send("\r\n".join(["c SEARCH NOT HEADER X-Field a NOT HEADER X-Field b"] * 200))
-        for _ in range(3):
-            other.send("d NOOP")
-            assert other.read().startswith("d OK")
-        answered = 0
-        for client in busy:
             client.socket.setblocking(False)
-            with contextlib.suppress(BlockingIOError):
-                answered += b"c OK" in client.socket.recv(4096)
+        # How many slices the first search takes depends on the machine, so the NOOPs that count begin after it.
+        deadline = time.monotonic() + 120
+        while not any(map(has_result, busy)):
+            assert time.monotonic() < deadline, "the searches make no progress"
+            noop(other)
+        for _ in range(3):
+            noop(other)
+        answered = sum(map(has_result, busy))
         server.kill9()
-        assert 0 < answered < 30
+        assert answered < 30
 
 
 # ---- Password hashes ----
