@@ -104,6 +104,34 @@ static void judge_admin_login(const struct sim_event *login)
     }
 }
 
+/* Returns the new name if EVENT is a rename, or else NULL. */
+static const char *new_name_of(const struct sim_event *event)
+{
+    for (size_t i = 0; !event->adds_person && i < sim_history.effects.count; i++) {
+        const struct sim_effect *effect = &sim_history.effects.items[i];
+        if (effect->event == event && effect->variable == SIM_HOLDER && effect->value == 0) {
+            return effect->key;
+        }
+    }
+    return NULL;
+}
+
+/* Reports whether ENDING may only repeat a rename that came before LOGIN. It then does nothing, and the session is that of the new name. */
+static bool may_repeat_rename(const struct sim_event *ending, const struct sim_event *login)
+{
+    const char *new_name = ending->may_name_nobody ? new_name_of(ending) : NULL;
+    const struct sim_event *other;
+    for (size_t i = 0; new_name != NULL && (other = sim_event_at(i)) != NULL && other->start < login->end;
+         i++) {
+        const char *earlier = other->outcome != SIM_REFUSED ? new_name_of(other) : NULL;
+        if (earlier != NULL && strcmp(earlier, new_name) == 0 && strcmp(other->name, ending->name) == 0 &&
+            (other->people & login->people) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* LISTING has succeeded in a session. JMAP has none, but logs in with each request. */
 static void judge_session(const struct sim_event *listing)
 {
@@ -113,7 +141,7 @@ static void judge_session(const struct sim_event *listing)
         const struct sim_event *ending = sim_history.events.items[i];
         if (ending->ends_sessions && ending->outcome == SIM_DONE && sim_is_one(ending->people) &&
             ending->people == login->people && ending->start > login->end &&
-            ending->in_force <= listing->start) {
+            ending->in_force <= listing->start && !may_repeat_rename(ending, login)) {
             sim_violation("session-survives", login->people,
                           "a session of %s on %c reads mail %d s after `%s` on %c was in force", login->name,
                           'a' + login->server, (int)((listing->start - ending->in_force) / SIM_SECOND),
