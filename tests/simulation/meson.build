@@ -130,6 +130,8 @@ foreach name : [
   'ph_problems_sweep',
   'ph_resolver_new',
   'ph_snapshot_load',
+  'ph_turnstile_enter',
+  'ph_turnstile_leave',
 ]
   world_link_args += '-Wl,--wrap=' + name
 endforeach

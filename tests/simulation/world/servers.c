@@ -8,6 +8,7 @@
 #include "app/cli/cli.h"
 #include "app/config/config.h"
 #include "app/server/server.h"
+#include "base/work/turnstile.h"
 #include "dns/test_resolver.h"
 #include "simulation/kernel/kernel-private.h"
 #include "simulation/world/faults.h"
@@ -34,6 +35,36 @@ WRAP(int, ph_resolver_new, const struct ph_resolver_options *options, struct ph_
     (void)err;
     *out_resolver = ph_test_resolver_new(false);
     return PH_OK;
+}
+
+/* The program's turnstiles are static. Each process uses its own copy, so that servers do not wait for each other, and a turn ends
+ * when its process is killed. The original stays in its initial state. */
+static struct ph_turnstile *own_turnstile(const struct ph_turnstile *original)
+{
+    static struct copy {
+        const struct ph_turnstile *original;
+        const struct sim_process *process;
+        struct ph_turnstile turnstile;
+        struct copy *next;
+    } * copies;
+    for (struct copy *copy = copies; copy != NULL; copy = copy->next) {
+        if (copy->original == original && copy->process == sim_current_process()) {
+            return &copy->turnstile;
+        }
+    }
+    const struct copy copy = {original, sim_current_process(), PH_TURNSTILE(original->free_places), copies};
+    copies = ph_arena_copy(sim_arena(), &copy, sizeof copy);
+    return &copies->turnstile;
+}
+
+WRAP(void, ph_turnstile_enter, struct ph_turnstile *turnstile, const struct ph_owners *owners)
+{
+    REAL(ph_turnstile_enter)(own_turnstile(turnstile), owners);
+}
+
+WRAP(void, ph_turnstile_leave, struct ph_turnstile *turnstile, const struct ph_owners *owners)
+{
+    REAL(ph_turnstile_leave)(own_turnstile(turnstile), owners);
 }
 
 static const char *address_of(unsigned number)
