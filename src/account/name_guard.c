@@ -61,7 +61,7 @@ static int check_names(struct ph_name_guard *guard, struct ph_error *err)
     return PH_OK;
 }
 
-static bool allows(struct ph_write_guard *base)
+static const struct ph_error *check(struct ph_write_guard *base)
 {
     struct ph_name_guard *guard = (struct ph_name_guard *)base;
     if (guard->result == PH_OK && guard->names != NULL) {
@@ -69,13 +69,13 @@ static bool allows(struct ph_write_guard *base)
         guard->result = check_names(guard, &guard->refusal);
         (void)ph_db_set_everywhere(was_everywhere);
     }
-    return guard->result == PH_OK;
+    return guard->result == PH_OK ? NULL : &guard->refusal;
 }
 
 void ph_name_guard_begin(struct ph_name_guard *guard, struct ph_accounts *accounts, struct ph_arena *arena)
 {
     *guard =
-        (struct ph_name_guard){.base = {allows}, .outer = innermost, .accounts = accounts, .arena = arena};
+        (struct ph_name_guard){.base = {check}, .outer = innermost, .accounts = accounts, .arena = arena};
     innermost = guard;
     ph_db_set_write_guard(&guard->base);
 }
@@ -119,7 +119,7 @@ void ph_name_guard_drop(struct ph_name_guard *guard)
 int ph_name_guard_end(struct ph_name_guard *guard, int result, struct ph_error *err)
 {
     const bool is_refused =
-        result == PH_OK || result == PH_ENOTFOUND ? !allows(&guard->base) : guard->result != PH_OK;
+        result == PH_OK || result == PH_ENOTFOUND ? check(&guard->base) != NULL : guard->result != PH_OK;
     ph_name_guard_drop(guard);
     return is_refused ? ph_fail(err, PH_EUNKNOWN_OUTCOME, "%s", guard->refusal.text) : result;
 }

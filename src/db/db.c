@@ -339,8 +339,11 @@ void ph_db_submit(struct ph_db *db, struct ph_plan *plan,
         const uint64_t deadline_us = *thread_lease;
         const uint64_t now_us = ph_mono_us(db->clock);
         ph_plan_expire(plan, deadline_us > now_us ? ph_real_us(db->clock) + (deadline_us - now_us) : 1);
-    } else if (thread_guard != NULL && !thread_guard->allows(thread_guard)) {
-        ph_plan_expire(plan, 1);
+    } else if (thread_guard != NULL) {
+        const struct ph_error *refusal = thread_guard->check(thread_guard);
+        if (refusal != NULL) {
+            ph_plan_refuse(plan, refusal->text);
+        }
     }
     plan->done = done;
     plan->done_ctx = ctx;

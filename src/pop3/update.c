@@ -22,9 +22,10 @@ static enum ph_step delete_resumed(struct ph_conn *conn, struct ph_pop3_session 
         session->removed = session->deleted;
         return bye(conn, session);
     }
-    ph_maildrop_close(&session->drop);
     struct ph_error err = {0};
-    ph_fail(&err, session->delete_result, "QUIT could not remove %zu messages", session->deleted);
+    ph_fail(&err, session->delete_result, "QUIT could not remove %zu messages: %s", session->deleted,
+            session->drop->delete_error->text);
+    ph_maildrop_close(&session->drop);
     ph_pop3_fail(conn, PH_POP3_AT_UPDATE, &err);
     session->end = "messages not removed";
     return PH_STEP_CLOSE;

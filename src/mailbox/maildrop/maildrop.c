@@ -116,6 +116,7 @@ void ph_maildrop_close(struct ph_maildrop **drop)
         ph_maildrop_unlock((*drop)->mailboxes->maildrop_locks, ph_bytes_str((*drop)->user));
         ph_ahead_forget(&(*drop)->ahead);
         ph_history_same_fini(&(*drop)->told);
+        free((*drop)->delete_error);
         free((*drop)->entries);
         ph_pop3_uidls_free(&(*drop)->uidls);
         free((*drop)->user);
@@ -230,8 +231,14 @@ struct deletion {
     void *ctx;
 };
 
-static void finish(struct deletion *deletion, int result)
+static void finish(struct deletion *deletion, int result, const struct ph_error *err)
 {
+    struct ph_maildrop *drop = deletion->drop;
+    if (result != PH_OK) {
+        free(drop->delete_error);
+        drop->delete_error = ph_alloc(sizeof *err);
+        *drop->delete_error = *err;
+    }
     void (*done)(void *, int) = deletion->done;
     void *ctx = deletion->ctx;
     ph_arena_fini(&deletion->arena);
@@ -250,13 +257,12 @@ static void note_deleted(const struct deletion *deletion)
 
 static void deleted(struct ph_plan *plan, int result, void *ctx)
 {
-    (void)plan;
     struct deletion *deletion = ctx;
     if (result == PH_OK) {
         note_deleted(deletion);
         ph_node_lock_released(&deletion->drop->lease.lock);
     }
-    finish(deletion, result);
+    finish(deletion, result, &plan->error);
 }
 
 /* The next ids that are marked, from *AT on, up to a plan's worth. */
@@ -359,7 +365,7 @@ void ph_maildrop_delete(struct ph_maildrop *drop, const bool *is_deleted, void (
         ph_node_lock_release_with(&drop->lease.lock, &deletion->plan);
     }
     if (result != PH_OK || deletion->plan.count == 0) {
-        finish(deletion, result);
+        finish(deletion, result, &err);
     } else {
         ph_db_submit(drop->mailboxes->db, &deletion->plan, deleted, deletion);
     }

@@ -42,7 +42,8 @@ struct ph_maildrop {
     uint64_t list_version;      /* before that */
     struct ph_pop3_floor floor;
     struct ph_lease lease;
-    struct ph_turn turn; /* of its deletion */
+    struct ph_turn turn;           /* of its deletion */
+    struct ph_error *delete_error; /* NULL unless its deletion has failed */
     struct ph_ahead ahead;
     struct ph_message_asking *asked; /* between ph_maildrop_ask and ph_maildrop_read */
     struct ph_by by;                 /* whose session it is */
@@ -85,7 +86,7 @@ bool ph_maildrop_await_turn(struct ph_maildrop *drop, size_t count, void (*done)
 /* Deletes the messages whose bit is set in IS_DELETED (count bools; NULL: none), a thousand in a plan, 16,000 in profile lwt-free:
  * those of all plans but the last are gone before this returns, the last when DONE is called, on a thread of the store, as ph_db_submit says, or before
  * this returns when there is nothing to do; the maildrop must stay open until then. RESULT is PH_OK only if every message
- * marked is gone (those that were gone before count as gone); else some may be. */
+ * marked is gone (those that were gone before count as gone); else some may be, and delete_error has the cause. */
 void ph_maildrop_delete(struct ph_maildrop *drop, const bool *is_deleted, void (*done)(void *ctx, int result),
                         void *ctx);
 
