@@ -178,6 +178,21 @@ static void judge_absent(const struct life *life, const struct sim_event *listin
 
 /* ---- What it may show ---- */
 
+/* Concurrent IMAP moves of a message can each put it into their target. */
+static bool may_add_copy(const struct life *life, const struct sim_event *copy,
+                         const struct sim_event *listing)
+{
+    const struct sim_event *event;
+    for (size_t at = 0;
+         copy->is_move && sim_uses(copy, "imap") && (event = next_change(life, listing, &at)) != NULL;) {
+        if (event != copy && event->is_move && event->start <= copy->start &&
+            !sim_is_visible(event, copy, copy->start)) {
+            return true;
+        }
+    }
+    return !copy->is_move;
+}
+
 static unsigned count_placings(const struct life *life, const struct sim_event *listing)
 {
     unsigned count = may_be_listed(life, life->first_folder, listing) ? 1 : 0;
@@ -188,7 +203,7 @@ static unsigned count_placings(const struct life *life, const struct sim_event *
         if (event->kind == SIM_COPY && event->message == 0) {
             bulk_moves++;
         } else if (event->kind == SIM_COPY) {
-            copies += event->is_move ? 0 : 1;
+            copies += may_add_copy(life, event, listing) ? 1 : 0;
             count += may_be_listed(life, event->target, listing) ? 1 : 0;
         }
     }
