@@ -81,6 +81,21 @@ static bool may_be_interrupted(const struct sim_event *event, sim_set people)
     return false;
 }
 
+/* A user who was added during a fault works only in that datacenter until a server has claimed the name. Each tries every 5 to 10 seconds. */
+static bool may_be_unclaimed(const struct sim_event *event, sim_set people)
+{
+    const struct sim_event *other;
+    for (size_t i = 0; (other = sim_event_at(i)) != NULL && other->start <= event->end; i++) {
+        if (other->adds_person && (other->bit & people) != 0 && !other->is_calm &&
+            strstr(other->text, "--force") != NULL &&
+            other->server % SIM_DATACENTERS != event->server % SIM_DATACENTERS &&
+            event->start < event->calm_since + 25 * SIM_SECOND) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Reports whether another client may have removed a message or folder that EVENT uses. */
 static bool may_have_lost_object(const struct sim_event *event)
 {
@@ -128,7 +143,8 @@ static bool may_lack_content(const struct sim_event *event)
 static bool has_cause(const struct sim_event *event, sim_set people)
 {
     if (sim_starts(event->reply, "OK") || sim_starts(event->reply, "452 4.2.2") ||
-        strstr(event->reply, "maxConcurrentRequests") != NULL || may_be_interrupted(event, people)) {
+        strstr(event->reply, "maxConcurrentRequests") != NULL || may_be_interrupted(event, people) ||
+        may_be_unclaimed(event, people)) {
         return true;
     }
     if (strstr(event->reply, "cannot read the shared accounts") !=
