@@ -2,7 +2,6 @@
 #include "mailbox/changes/intent.h"
 
 #include "base/local.h"
-#include "base/mem.h"
 #include "db/optional.h"
 #include "mailbox/background.h"
 #include "mailbox/changes/log-private.h"
@@ -39,7 +38,7 @@ int ph_change_intent_begin(struct ph_mailboxes *mailboxes, const struct ph_uuid 
                            struct ph_error *err)
 {
     struct ph_error cause = {0};
-    *out_intent = (struct ph_change_intent){.mailbox = *mailbox, .ids = ids, .count = count};
+    *out_intent = (struct ph_change_intent){0};
     if (count == 0 || !is_needed(mailboxes)) {
         return PH_OK;
     }
@@ -55,63 +54,21 @@ int ph_change_intent_begin(struct ph_mailboxes *mailboxes, const struct ph_uuid 
     return ph_fail(err, result == PH_EUNKNOWN_OUTCOME ? PH_EUNAVAILABLE : result, "%s", cause.text);
 }
 
-struct failed_intent {
-    struct ph_retry retry;
-    struct ph_mailboxes *mailboxes;
-    struct ph_change_intent intent; /* `count` is that of the items that are not settled yet */
-    struct ph_news_item items[];
-};
-
-static int settle_and_mark_done(struct ph_retry *retry, struct ph_error *err)
-{
-    struct failed_intent *failed = (struct failed_intent *)retry;
-    struct ph_change_intent *intent = &failed->intent;
-    struct ph_mailboxes *mailboxes = failed->mailboxes;
-    while (intent->count > 0) {
-        const size_t size = intent->count < PH_UNFINISHED_BATCH ? intent->count : PH_UNFINISHED_BATCH;
-        struct ph_unfinished write = {intent->mailbox, failed->items + intent->count - size, size};
-        PH_TRY(mailboxes->backend->settle_write(mailboxes, &write, true, err));
-        intent->count -= size;
-    }
-    const struct ph_change_log *log = mailboxes->change_log;
-    const struct ph_change_row row = {.time_us = intent->time_us, .writer = log->writer};
-    PH_LOCAL_ARENA(arena);
-    struct ph_plan plan;
-    ph_plan_init(&plan, &arena);
-    ph_store_change_log_mark_done(&plan, &intent->account, log->local_lane, &row);
-    return ph_db_apply(mailboxes->db, &plan, err);
-}
-
-/* Each message has its own condition, so some primary rows may have changed. No reader settles an intent that is marked as done. */
-static void queue_failed(struct ph_mailboxes *mailboxes, const struct ph_change_intent *intent)
-{
-    const size_t bytes = sizeof(struct failed_intent) + (intent->count * sizeof(struct ph_news_item));
-    struct failed_intent *failed = ph_zalloc(bytes);
-    failed->retry = (struct ph_retry){
-        .attempt = settle_and_mark_done, .what = "complete a failed change of messages", .bytes = bytes};
-    failed->mailboxes = mailboxes;
-    failed->intent = *intent;
-    failed->intent.ids = NULL;
-    for (size_t i = 0; i < intent->count; i++) {
-        failed->items[i].id = intent->ids[i];
-    }
-    ph_retries_add(mailboxes->node.retries, &failed->retry, PH_UNFINISHED_DELAY_MS);
-}
-
 void ph_change_intent_end(struct ph_mailboxes *mailboxes, const struct ph_change_intent *intent, int result)
 {
     /* An intent that is never marked as done is reported again when a late write can no longer take effect. */
     if (intent->time_us == 0 || result == PH_EUNKNOWN_OUTCOME) {
         return;
     }
-    if (result != PH_OK) {
-        queue_failed(mailboxes, intent);
-        return;
-    }
     const struct ph_change_log *log = mailboxes->change_log;
     const struct ph_change_row empty = {.time_us = intent->time_us, .writer = log->writer, .is_done = true};
     struct ph_background *ending = ph_background_new(mailboxes->log, PH_LOG_DEBUG, "change-intent-ended");
-    ph_store_change_log_put(&ending->plan, PH_STAGE_PROJECTION, &intent->account, log->local_lane, &empty);
+    if (result == PH_OK) {
+        ph_store_change_log_put(&ending->plan, PH_STAGE_PROJECTION, &intent->account, log->local_lane,
+                                &empty);
+    } else {
+        ph_store_change_log_mark_done(&ending->plan, &intent->account, log->local_lane, &empty);
+    }
     ph_background_submit(ending, mailboxes->db);
 }
 

@@ -3,7 +3,6 @@
  * In profile `lwt`, a conditional statement changes a primary row before the rest of its plan runs, and so before the plan's entry
  * in the change log is written. An intent is an earlier entry that names the messages. Readers wait for it as for any plan in
  * flight, and report its messages if the writer fails or crashes. After a success it is emptied, and readers ignore it.
- * After a failure, it is the only stored trace of primary rows whose listings were not written. It stays open until they agree.
  *
  * These functions write nothing in other profiles, or without a change log.
  * Threads: any.
@@ -16,13 +15,9 @@
 struct ph_change_intent {
     struct ph_uuid account;
     uint64_t time_us; /* 0: nothing was written */
-    struct ph_uuid mailbox;
-    const struct ph_uuid *ids;
-    size_t count;
 };
 
-/* Writes an intent to change up to 1,000 messages in MAILBOX. The caller must end it before it reads the log, and keep
- * IDS until then. Blocks. */
+/* Writes an intent to change up to 1,000 messages in MAILBOX. The caller must end it before it reads the log. Blocks. */
 int ph_change_intent_begin(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                            const struct ph_uuid *ids, size_t count, struct ph_change_intent *out_intent,
                            struct ph_error *err) PH_MUST_USE;

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 
+enum { BATCH = 250 };
+
 struct queued {
     struct ph_retry retry;
     struct ph_mailboxes *mailboxes;
@@ -22,8 +24,8 @@ static int attempt(struct ph_retry *retry, struct ph_error *err)
 
 void ph_unfinished_queue(struct ph_mailboxes *mailboxes, const struct ph_unfinished *write, unsigned delay_ms)
 {
-    for (size_t at = 0; at < write->count; at += PH_UNFINISHED_BATCH) {
-        const size_t size = write->count - at < PH_UNFINISHED_BATCH ? write->count - at : PH_UNFINISHED_BATCH;
+    for (size_t at = 0; at < write->count; at += BATCH) {
+        const size_t size = write->count - at < BATCH ? write->count - at : BATCH;
         const size_t bytes = sizeof(struct queued) + (size * sizeof *write->items);
         struct queued *queued = ph_zalloc(bytes);
         queued->retry = (struct ph_retry){.attempt = attempt,

@@ -16,7 +16,6 @@
 #include "mailbox/news.h"
 
 enum {
-    PH_UNFINISHED_BATCH = 250,               /* messages that are settled together */
     PH_UNFINISHED_DELAY_MS = 200,            /* from a failed write to the first attempt to complete it */
     PH_UNFINISHED_LATE_WRITE_MS = 60 * 1000, /* by then, a write that timed out has been applied or dropped */
 };
