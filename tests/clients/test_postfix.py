@@ -11,13 +11,13 @@ import pathlib
 import pwd
 import shutil
 import smtplib
-import socket
 import tempfile
 import time
 
 import pytest
 
 from support.account import SENDER
+from support.cassandra import free_ports
 from support.generator import Generator, edge_messages
 from support.messages import well_formed_messages
 from support.octets import as_delivered, assert_same, assert_same_set, split_fields, without_trace
@@ -97,8 +97,7 @@ class Postfix:
         # The postfix user walks through here, so it is not below pytest's private directory.
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="posthouse-postfix-"))
         self.directory.chmod(0o755)
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port = free.getsockname()[1]
+        [self.port] = free_ports(1)
         for name in ("queue", "data", "log"):
             (self.directory / name).mkdir(mode=0o755)
         (self.directory / "main.cf").write_text(MAIN.format(directory=self.directory, transport=transport))
@@ -223,8 +222,7 @@ def test_large_message(postfix, account):
 
 
 def test_waits_while_the_server_is_away(make_server, make_account):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    [port] = free_ports(1)
     own = make_server(listeners=[{"protocol": "lmtp", "address": f"127.0.0.1:{port}", "tls": "none"},
                                  {"protocol": "pop3", "address": "127.0.0.1:0", "tls": "starttls"}])
     account = make_account(on=own)
