@@ -157,7 +157,9 @@ def variant_of(kept_keyspaces):
         @functools.cache
         def start(name):
             profile, kind = name.split()
-            server = servers.enter_context(Server(make(profile=profile, shared_with_james=kind == "shared")))
+            # The server lives long enough for the periodic search for problems, whose statements would count as a test's.
+            settings = {**make(profile=profile, shared_with_james=kind == "shared"), "problems": {"check_seconds": 3600}}
+            server = servers.enter_context(Server(settings))
             server.domain_add(DOMAIN)
             return types.SimpleNamespace(
                 server=server, profile=profile, is_shared=kind == "shared", keyspace=server.config["cassandra"]["keyspace"])

@@ -30,12 +30,13 @@ RETR = (3, 2)  # with James
 QUIT_ROUNDS = {"lwt-free": 8, "deferred": 10, "lwt": 11}
 
 
-TIMED = ("TEXT_INDEX_LIST_IDS", "TASK_LIST", "ACCOUNT_CHANGES", "CLUSTER_NODE_LIST", "CLUSTER_NODE_PUT")
+TIMED = ("TEXT_INDEX_LIST_IDS", "TASK_LIST", "ACCOUNT_CHANGES", "CLUSTER_NODE_LIST", "CLUSTER_NODE_PUT",
+         "TASK_PROGRESS_GET", "TASK_PROGRESS_PUT")  # fmt: skip
 
 
 def figures(server):
     status = json.loads(server.cli("--json", "status").stdout)
-    # Tasks, account states and the list of servers are polled on a timer. That is no cost of a request.
+    # Tasks, account states and the list of servers are polled on a timer, and statistics are saved. That is no cost of a request.
     polls = sum(status["statements"].pop(name, {"rounds": 0})["rounds"] for name in TIMED)
     # The change log is counted separately. How often its newest entries are read depends on timing, so that is no round here.
     polls += sum(status["statements"].get(name, {"rounds": 0})["rounds"] for name in ("CHANGE_LOG_NEWEST", "CHANGE_LOG_CLOCK"))
