@@ -79,6 +79,8 @@ class Costs:
         cost.log = {name: (count - before.log.get(name, 0)) / times for name, count in after.log.items() if count > before.log.get(name, 0)}
         cost.names = {name: (count - before.names.get(name, 0)) / times for name, count in after.names.items()
                       if count > before.names.get(name, 0)}  # fmt: skip
+        # After a write that took over 350 ms, a background check reads the log's newest entries, and then the mailbox's owner.
+        cost.slow_checks = min(cost.log.get("NEWEST", 0), cost.names.get("MAILBOX_GET", 0))
 
     def settled(self):
         last = figures(self.server)
@@ -218,7 +220,8 @@ def test_rounds_of_quit_do_not_grow_with_what_was_deleted(variant, owner, costs,
         client.quit()
     # A long entry of the change log is written before the listings, which go in atomic batches of their own.
     # QUIT takes no lock, but a timer can renew the session's lock at any moment.
-    assert cost.rounds - cost.lock_rounds <= QUIT_ROUNDS[variant.profile] + (count > 1000 and bool(cost.log)), cost.names
+    rounds = cost.rounds - cost.lock_rounds - cost.slow_checks
+    assert rounds <= QUIT_ROUNDS[variant.profile] + (count > 1000 and bool(cost.log)), cost.names
     if variant.profile != "lwt":
         assert cost.conditional == 0
     assert owner.count() == 0

@@ -88,7 +88,7 @@ def test_what_a_mailbox_costs(full):
             client.command(b"STORE 1:100 +FLAGS.SILENT (\\Seen)", may_expunge=False)
         assert cost.names["IMAP_UID_SET_FLAGS"] == cost.names["MESSAGE_ID_SET_FLAGS"] == 100
         assert cost.count <= 203, cost.names  # two rows a message; the MODSEQ is read and set, and looked at once
-        assert cost.rounds <= 7, cost.names  # two of them for the change log
+        assert cost.rounds - cost.slow_checks <= 7, cost.names  # two of them for the change log
 
 
 @pytest.fixture(scope="module")
