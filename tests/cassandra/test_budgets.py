@@ -34,6 +34,10 @@ TIMED = ("TEXT_INDEX_LIST_IDS", "TASK_LIST", "ACCOUNT_CHANGES", "CLUSTER_NODE_LI
          "TASK_PROGRESS_GET", "TASK_PROGRESS_PUT")  # fmt: skip
 
 
+# The search for problems runs 30 seconds after a start or a change of a problem, and on a timer. Requests use these statements too.
+SURVEY = ("ANNOTATION_PUT_EXPIRING", "ANNOTATION_LIST", "ACCOUNT_INDEX_GET", "DOMAIN_GET", "DOMAIN_PAGE", "LANE_LIST", "ADMIN_TOKEN_LIST")
+
+
 def figures(server):
     status = json.loads(server.cli("--json", "status").stdout)
     # Tasks, account states and the list of servers are polled on a timer, and statistics are saved. That is no cost of a request.
@@ -47,8 +51,20 @@ def figures(server):
         log=log,
         lock_rounds=status["statements"].get("MAILDROP_NODE_PUT", {"rounds": 0})["rounds"],
         names={name: one["count"] for name, one in status["statements"].items()},
+        survey_rounds=sum(status["statements"].get(name, {"rounds": 0})["rounds"] for name in SURVEY),
         count=sum(one["count"] for one in statements),
         conditional=sum(one["conditional"] for one in statements), rounds=status["rounds"] - polls)  # fmt: skip
+
+
+def leave_out_survey(before, after):
+    """If the search for problems ran between two figures, moves the first past its statements. Reports whether it ran."""
+    added = {name: after.names.get(name, 0) - before.names.get(name, 0) for name in SURVEY}
+    if not (added["ANNOTATION_PUT_EXPIRING"] and added["LANE_LIST"]):
+        return False
+    before.count += sum(added.values())
+    before.rounds += after.survey_rounds - before.survey_rounds
+    before.names |= {name: after.names.get(name, 0) for name in SURVEY}
+    return True
 
 
 def paxos_rows(session, keyspace):
@@ -72,6 +88,7 @@ class Costs:
         cost = types.SimpleNamespace()
         yield cost
         after = self.settled()
+        cost.met_survey = leave_out_survey(before, after)
         cost.count = (after.count - before.count) / times
         cost.rounds = (after.rounds - before.rounds) / times
         cost.lock_rounds = (after.lock_rounds - before.lock_rounds) / times
@@ -110,6 +127,19 @@ def log_in(account):
     client.user(account.user)
     client.pass_(account.password)
     return client
+
+
+@pytest.mark.parametrize(("profile", "is_shared"), [("deferred", False), ("lwt-free", True)])
+def test_the_search_for_problems_is_no_cost_of_a_request(make_keyspace, profile, is_shared):
+    with Server({**make_keyspace(profile=profile, shared_with_james=is_shared), "problems": {"check_seconds": 2}}) as server:
+        server.domain_add("example.org")
+        server.user_add("ann@example.org", "correct-horse-battery")
+        with Costs(server).of() as cost:
+            runs = figures(server).names.get("LANE_LIST", 0)
+            while figures(server).names.get("LANE_LIST", 0) == runs:
+                time.sleep(0.2)
+        assert cost.met_survey
+        assert (cost.names, cost.count, cost.rounds) == ({}, 0, 0)
 
 
 def test_a_delivery_to_one_recipient(variant, owner, costs):
