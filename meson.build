@@ -187,6 +187,7 @@ layers = [
   'autoconfig',
   'admin',
   'api',
+  'upgrade',
   'app',
 ]
 
