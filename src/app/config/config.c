@@ -254,7 +254,7 @@ int ph_config_load(const struct ph_config_source *source, struct ph_config **out
                    struct ph_buf *problems, struct ph_error *err)
 {
     struct ph_config_document document;
-    int result = ph_config_document_open(&document, source->path, problems, err);
+    int result = ph_config_document_open(&document, source->path, source->text, problems, err);
     if (result != PH_OK) {
         return result;
     }

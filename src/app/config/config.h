@@ -164,7 +164,7 @@ struct ph_config {
     struct ph_master_key *master_key; /* set by ph_config_read_keys; NULL: none is configured */
     struct ph_master_key *side_key;   /* for side stores (app/cli/side_store.h); NULL: master_key */
     bool is_side_store;               /* an existing store need not be encrypted, even if there is a key */
-    bool is_upgrading; /* opens a store whose upgrade is unfinished (upgrade/upgrade.h) */
+    bool is_upgrading;                /* opens a store whose upgrade is unfinished (upgrade/upgrade.h) */
 };
 
 /* Where a configuration comes from; all borrowed. */
@@ -172,6 +172,7 @@ struct ph_config_source {
     const char *path;
     const char *const *overrides; /* "key=value", key a dotted path, "listeners.0.address" */
     size_t override_count;
+    struct ph_bytes text; /* unless its ptr is NULL, it is loaded in place of the file's content */
 };
 
 enum { PH_CONFIG_PROBLEMS_MAX = 65536 };

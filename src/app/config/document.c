@@ -228,11 +228,11 @@ static void check_single(struct ph_config_document *document, yaml_parser_t *par
     yaml_document_delete(&next);
 }
 
-int ph_config_document_open(struct ph_config_document *document, const char *path, struct ph_buf *problems,
-                            struct ph_error *err)
+int ph_config_document_open(struct ph_config_document *document, const char *path, struct ph_bytes text,
+                            struct ph_buf *problems, struct ph_error *err)
 {
     *document = (struct ph_config_document){.path = path, .problems = problems};
-    FILE *file = fopen(path, "re");
+    FILE *file = text.ptr == NULL ? fopen(path, "re") : fmemopen((void *)text.ptr, text.len, "r");
     if (file == NULL) {
         return ph_fail_path(err, ph_error_class_of_errno(errno), errno, PH_PATH_READ, path,
                             "configuration file %s", path);

@@ -21,9 +21,10 @@ struct ph_config_document {
 };
 
 /* Reads a file that holds one document, a mapping or nothing. What is no YAML becomes a problem and the document is
- * then empty. PH_ENOTFOUND, PH_EDENIED, PH_EUNAVAILABLE: the file cannot be read; there is no document then. */
-int ph_config_document_open(struct ph_config_document *document, const char *path, struct ph_buf *problems,
-                            struct ph_error *err) PH_MUST_USE;
+ * then empty. PH_ENOTFOUND, PH_EDENIED, PH_EUNAVAILABLE: the file cannot be read; there is no document then.
+ * TEXT replaces the file's content, unless its ptr is NULL. */
+int ph_config_document_open(struct ph_config_document *document, const char *path, struct ph_bytes text,
+                            struct ph_buf *problems, struct ph_error *err) PH_MUST_USE;
 void ph_config_document_close(struct ph_config_document *document);
 
 /* One `--set KEY=VALUE`. Sections on the way are made where they lack; an index may be one past the last item. */

@@ -10,7 +10,9 @@
 
 struct ph_config *ph_restore_present_config(const struct ph_cli_call *call)
 {
-    const struct ph_config_source source = {ph_cli_config_path(call), call->overrides, call->override_count};
+    const struct ph_config_source source = {.path = ph_cli_config_path(call),
+                                            .overrides = call->overrides,
+                                            .override_count = call->override_count};
     PH_LOCAL_BUF(problems, PH_CONFIG_PROBLEMS_MAX);
     struct ph_config *config = NULL;
     if (ph_config_load(&source, &config, &problems, &(struct ph_error){0}) == PH_OK) {
