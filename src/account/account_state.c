@@ -11,7 +11,6 @@
 
 #include "account/accounts-private.h"
 #include "account/change_feed.h"
-#include "account/guards.h"
 #include "account/record_rows.h"
 #include "account/records.h"
 #include "account/state_cache.h"
@@ -257,8 +256,6 @@ static int publish(struct ph_account_states *states, enum ph_account_state state
     plan.is_everywhere = (effects & PH_IS_EVERYWHERE) != 0 && ph_db_may_lag(states->db);
     const struct ph_account_change change = change_of(state, user, value, &arena);
     if (is_stored) {
-        /* A guard is better stored without a lock-out than not at all. */
-        (void)!ph_db_lock_out(states->db, ph_guard_release(state, user, value), &(struct ph_error){0});
         ph_store_annotation_change(&plan, PH_STAGE_TRUTH, &id, change.text, change.is_set ? &value : NULL);
     }
     pthread_mutex_lock(&states->update_lock);

@@ -13,6 +13,7 @@
 #include "account/accounts-private.h"
 #include "account/identity.h"
 #include "account/record_rows.h"
+#include "account/records.h"
 #include "base/array.h"
 #include "base/local.h"
 
@@ -234,6 +235,22 @@ int ph_hold_add(struct ph_accounts *accounts, const struct ph_legal_hold *hold, 
 {
     PH_TRY(ph_db_admit_holds(accounts->db, err));
     return store(accounts, hold, true, err);
+}
+
+static int note_hold(const struct ph_record_entry *row, void *ctx)
+{
+    bool *has_hold = ctx;
+    *has_hold = row->value.len > 0;
+    return *has_hold;
+}
+
+int ph_holds_admit_copied(struct ph_db *db, struct ph_error *err)
+{
+    const char prefix[] = {(char)PH_RULE_HOLD, '/', '\0'};
+    bool has_hold = false;
+    PH_TRY(
+        ph_records_list(db, PH_RECORD_STATES, PH_BYTES(""), ph_bytes_str(prefix), note_hold, &has_hold, err));
+    return has_hold ? ph_db_admit_holds(db, err) : PH_OK;
 }
 
 int ph_hold_remove(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)

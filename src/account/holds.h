@@ -10,7 +10,7 @@
 #define PH_AUTH_HOLDS_H
 
 #include "account/account_state.h"
-#include "db/holds.h"
+#include "db/cluster.h"
 
 /* The texts have no control characters. */
 struct ph_legal_hold {
@@ -46,6 +46,9 @@ int ph_holds_check_free(struct ph_accounts *accounts, struct ph_bytes name, stru
 /* The same, but always asks every datacenter. For the removal of a user, which needs them all anyway. */
 int ph_holds_check_free_everywhere(struct ph_accounts *accounts, struct ph_bytes name,
                                    struct ph_error *err) PH_MUST_USE;
+
+/* Calls ph_db_admit_holds if DB has a hold. A copy must do so, because it writes rows without ph_hold_add. */
+int ph_holds_admit_copied(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 
 /* These write to every datacenter. Each server applies the change within PH_ACCOUNT_FRESH_MS. */
 

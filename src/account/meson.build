@@ -18,7 +18,6 @@ sources = files(
   'domain_settings.c',
   'domain_tenure.c',
   'feed_writes.c',
-  'guards.c',
   'holds.c',
   'identity.c',
   'last_login.c',

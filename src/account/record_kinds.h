@@ -75,9 +75,8 @@ enum ph_state_effect {
     PH_SUSPENDS = 1 << 1,      /* verified passwords are forgotten when the state ends */
     PH_ENDS_SESSIONS = 1 << 2, /* when the state is set */
     PH_ENDS_SESSIONS_IF_VACANT = 1 << 3,
-    PH_IS_ANNOUNCED = 1 << 4,  /* it has no row, and only says that other data has changed */
-    PH_IS_EVERYWHERE = 1 << 5, /* a change waits for a quorum of every datacenter */
-    PH_IS_GUARD = 1 << 6,      /* an older release would ignore it, so its first use locks that release out */
+    PH_IS_ANNOUNCED = 1 << 4,       /* it has no row, and only says that other data has changed */
+    PH_IS_EVERYWHERE = 1 << 5,      /* a change waits for a quorum of every datacenter */
     PH_STAYS_WITH_DOMAIN = 1 << 12, /* `domain rename` does not copy it (admin/account/domain_move.h) */
 };
 

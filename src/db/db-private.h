@@ -10,11 +10,10 @@
 
 #include <stdatomic.h>
 
+#include "db/cluster.h"
 #include "db/db.h"
 #include "db/erase.h"
-#include "db/holds.h"
 #include "db/key_row.h"
-#include "db/lock_out.h"
 #include "db/statement_ids.h"
 
 struct ph_db_engine {
@@ -67,7 +66,7 @@ struct ph_db_engine {
     int (*wipe)(struct ph_db *db, const struct ph_erase_pace *pace, uint64_t *wiped_bytes,
                 struct ph_error *err);
     int (*grace_seconds)(struct ph_db *db, uint64_t *out_seconds, struct ph_error *err);
-    int (*admit_holds)(struct ph_db *db, struct ph_error *err); /* holds.h, as the next; NULL: local */
+    int (*admit_holds)(struct ph_db *db, struct ph_error *err); /* cluster.h, as the next; NULL: local */
     int (*find_annotation)(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes prefix,
                            enum ph_db_reach reach, bool *out_is_found,
                            struct ph_error *err); /* NULL: local */
@@ -76,7 +75,6 @@ struct ph_db_engine {
                            struct ph_error *err);
     /* Applies what was submitted, then frees. */
     void (*close)(struct ph_db *db);
-    int (*lock_out)(struct ph_db *db, enum ph_release oldest, struct ph_error *err); /* lock_out.h */
 };
 
 struct ph_stmt_counters {
@@ -116,7 +114,6 @@ struct ph_db {
     atomic_uint all_folders_written;
     atomic_uint folders_written[PH_LIST_PLACES];
     struct ph_stmt_counters counters[PH_STMT_COUNT + 1];
-    _Atomic(enum ph_release) oldest_release; /* lock_out.h; the engine sets it */
 };
 
 struct ph_rows {

@@ -209,7 +209,7 @@ void ph_db_rows_begin(struct ph_rows *rows, struct ph_db *db, const struct ph_db
     rows->started_us = started_us;
     rows->has_failed = false;
     rows->was_sliced = false;
-    rows->decrypted = db->cipher == NULL ? NULL : ph_decrypted_row_new(db, read);
+    rows->decrypted = db->cipher == NULL ? NULL : ph_decrypted_row_new(read);
 }
 
 void ph_db_rows_fini(struct ph_rows *rows)
@@ -498,20 +498,9 @@ int ph_db_skip_numbers(struct ph_db *db, uint64_t age_s, struct ph_error *err)
     return db->engine->skip_numbers(db, age_s, err);
 }
 
-enum ph_release ph_db_oldest_release(const struct ph_db *db)
-{
-    return ph_db_allows_deletions(db) ? PH_RELEASE_AFTER_0_2 : atomic_load(&db->oldest_release);
-}
-
-int ph_db_lock_out(struct ph_db *db, enum ph_release oldest, struct ph_error *err)
-{
-    return oldest <= ph_db_oldest_release(db) ? PH_OK : db->engine->lock_out(db, oldest, err);
-}
-
 int ph_db_admit_holds(struct ph_db *db, struct ph_error *err)
 {
-    const int result = ph_db_lock_out(db, PH_RELEASE_0_2, err);
-    return result == PH_OK && db->engine->admit_holds != NULL ? db->engine->admit_holds(db, err) : result;
+    return db->engine->admit_holds == NULL ? PH_OK : db->engine->admit_holds(db, err);
 }
 
 int ph_db_find_annotation(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes prefix,

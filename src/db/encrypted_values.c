@@ -2,9 +2,6 @@
 /*
  * A row is decrypted by ph_rows_next, because ph_row_bytes has no way to fail: its caller would take a damaged value for null.
  *
- * A value is bound to its row once the store has locked out 0.2.0, which cannot read such a value. Nothing marks the two forms, so a reader
- * tries both, and starts with the one that fitted last.
- *
  * SQLite keeps a blob unchanged in a TEXT column, so only Cassandra needs base64.
  */
 #include "db/encrypted_values.h"
@@ -22,7 +19,6 @@ enum { BASE64 = sodium_base64_VARIANT_ORIGINAL_NO_PADDING };
 struct ph_decrypted_row {
     const struct ph_encrypted_statement *statement;
     bool is_skipped;
-    bool was_bound;                        /* the last value */
     struct ph_value keys[PH_ROW_KEYS_MAX]; /* of the current row */
     struct ph_arena params_arena;          /* of the keys that are parameters */
     struct ph_arena arena;
@@ -89,11 +85,6 @@ static struct ph_bytes bound_context(const struct ph_encrypted_column *column, c
     return ph_bytes_of(context, len);
 }
 
-static bool binds_values(const struct ph_db *db)
-{
-    return ph_db_oldest_release(db) > PH_RELEASE_0_2;
-}
-
 /* ---- Writing ---- */
 
 bool ph_encrypt_param(const struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned number,
@@ -114,9 +105,7 @@ bool ph_encrypt_param(const struct ph_db *db, ph_stmt_id stmt, const struct ph_v
     const struct ph_bytes plain = params[number - 1].bytes;
     const size_t len = plain.len + PH_CIPHER_OVERHEAD;
     uint8_t *encrypted = ph_arena_alloc(arena, len);
-    ph_cipher_encrypt(db->cipher,
-                      binds_values(db) ? bound_context(column, keys, arena) : ph_bytes_str(column->name),
-                      plain, encrypted);
+    ph_cipher_encrypt(db->cipher, bound_context(column, keys, arena), plain, encrypted);
     *out_stored = ph_blob(ph_bytes_of(encrypted, len));
     if (is_base64(db, column)) {
         const size_t size = sodium_base64_encoded_len(len, BASE64);
@@ -128,7 +117,7 @@ bool ph_encrypt_param(const struct ph_db *db, ph_stmt_id stmt, const struct ph_v
 
 /* ---- Reading ---- */
 
-struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db *db, const struct ph_db_read *read)
+struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db_read *read)
 {
     const struct ph_encrypted_statement *statement = ph_encrypted_statement(read->stmt);
     if (statement == NULL) {
@@ -136,7 +125,6 @@ struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db *db, const stru
     }
     struct ph_decrypted_row *row = ph_zalloc(sizeof *row);
     row->statement = statement;
-    row->was_bound = binds_values(db);
     ph_arena_init(&row->arena, 0);
     ph_arena_init(&row->params_arena, 0);
     take_key_params(statement, read->params, row->keys);
@@ -203,16 +191,12 @@ static bool decrypt(const struct ph_db *db, const struct ph_encrypted_column *co
         stored = ph_bytes_of(buffer, len);
     }
     uint8_t *plain = ph_arena_alloc(&row->arena, stored.len);
-    for (unsigned attempt = 0; attempt < 2; attempt++) {
-        const struct ph_bytes context =
-            row->was_bound ? bound_context(column, row->keys, &row->arena) : ph_bytes_str(column->name);
-        if (ph_cipher_decrypt(db->cipher, context, stored, plain, NULL) == PH_OK) {
-            *value = ph_bytes_of(plain, stored.len - PH_CIPHER_OVERHEAD);
-            return true;
-        }
-        row->was_bound = !row->was_bound;
+    if (ph_cipher_decrypt(db->cipher, bound_context(column, row->keys, &row->arena), stored, plain, NULL) !=
+        PH_OK) {
+        return false;
     }
-    return false;
+    *value = ph_bytes_of(plain, stored.len - PH_CIPHER_OVERHEAD);
+    return true;
 }
 
 int ph_decrypted_row_fill(struct ph_rows *rows, struct ph_error *err)

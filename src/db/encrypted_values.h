@@ -20,7 +20,7 @@ bool ph_encrypt_param(const struct ph_db *db, ph_stmt_id stmt, const struct ph_v
 /* ---- Reading ---- */
 
 /* Returns NULL if READ returns nothing encrypted. */
-struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db *db, const struct ph_db_read *read);
+struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db_read *read);
 /* NULL inside is allowed. */
 void ph_decrypted_row_free(struct ph_decrypted_row **row);
 

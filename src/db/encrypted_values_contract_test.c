@@ -45,8 +45,6 @@ static int set_up(void **state)
 {
     (void)state;
     ph_test_store_encrypt(&store);
-    /* Values are bound only once 0.2.0 is locked out, and the tests' keyspace is not finalized. */
-    atomic_store(&store.db->oldest_release, PH_RELEASE_AFTER_0_2);
     id = ph_uuid_gen_next(&store.ids);
     return 0;
 }
@@ -168,15 +166,15 @@ static void a_value_is_bound_to_its_row(void **state)
     assert_damaged("/secret", "annotation.value");
 }
 
-static void a_value_of_0_2_0_stays_readable(void **state)
+static void a_value_without_the_keys_of_its_row_is_damaged(void **state)
 {
     uint8_t stored[sizeof PLAIN - 1 + PH_CIPHER_OVERHEAD];
     (void)state;
     ph_cipher_encrypt(store.cipher, PH_BYTES("annotation.octets"), PH_BYTES(PLAIN), stored);
     use_cipher(false);
-    put_annotation("/old", ph_null(), ph_blob(ph_bytes_of(stored, sizeof stored)));
+    put_annotation("/unbound", ph_null(), ph_blob(ph_bytes_of(stored, sizeof stored)));
     use_cipher(true);
-    assert_true(is(annotation("/old", BYTES), PLAIN));
+    assert_damaged("/unbound", "annotation.octets");
 }
 
 static void skipped_columns_are_not_decrypted(void **state)
@@ -289,7 +287,7 @@ int main(void)
         cmocka_unit_test_setup(values_are_stored_encrypted_and_read_as_written, set_up),
         cmocka_unit_test_setup(a_damaged_value_is_an_error_that_names_its_column, set_up),
         cmocka_unit_test_setup(a_value_is_bound_to_its_row, set_up),
-        cmocka_unit_test_setup(a_value_of_0_2_0_stays_readable, set_up),
+        cmocka_unit_test_setup(a_value_without_the_keys_of_its_row_is_damaged, set_up),
         cmocka_unit_test_setup(skipped_columns_are_not_decrypted, set_up),
         cmocka_unit_test_setup(a_mark_stays_readable_for_its_purge, set_up),
         cmocka_unit_test_setup(rows_that_are_needed_without_the_key_stay_readable, set_up),

@@ -14,7 +14,6 @@
 
 #include "db/cassandra/test_keyspace.h"
 #include "db/encryption.h"
-#include "db/lock_out.h"
 #include "db/sqlite/sqlite.h"
 #include "db/statement_ids.h"
 
@@ -67,22 +66,13 @@ static __attribute__((constructor)) void look_for_cassandra(void)
     }
 }
 
-/* Like a new encrypted store, it binds its values to their rows. */
-static void use_cipher(struct ph_test_store *store)
-{
-    ph_db_set_cipher(store->db, store->cipher);
-    if (store->cipher != NULL && ph_db_traits(store->db)->is_local) {
-        assert_int_equal(ph_db_lock_out(store->db, PH_RELEASE_AFTER_0_2, NULL), PH_OK);
-    }
-}
-
 static void open_store(struct ph_test_store *store)
 {
     struct ph_error err = {0};
     if (store->engine->open(store, &err) != PH_OK) {
         fail_msg("%s: %s", store->engine->name, err.text);
     }
-    use_cipher(store);
+    ph_db_set_cipher(store->db, store->cipher);
 }
 
 static struct ph_cipher *new_cipher(void)
@@ -101,7 +91,7 @@ void ph_test_store_encrypt(struct ph_test_store *store)
     if (store->cipher == NULL) {
         store->cipher = new_cipher();
     }
-    use_cipher(store);
+    ph_db_set_cipher(store->db, store->cipher);
 }
 
 void ph_test_store_init(struct ph_test_store *store, const struct ph_test_engine *engine)

@@ -2,7 +2,6 @@
 """Legal holds in a cluster: clients use another server than the one that gets the commands."""
 
 import contextlib
-import uuid
 
 import pytest
 from one_node import DATACENTER
@@ -57,30 +56,6 @@ def refusal(server):
     result = server.cli("hold", "add", DOMAIN, "--reason", "case 1", check=False)
     assert result.returncode != 0
     return result.stderr.decode()
-
-
-def test_a_hold_needs_a_keyspace_that_older_releases_cannot_use(make_keyspace, session):
-    settings = make_keyspace()
-    keyspace = settings["cassandra"]["keyspace"]
-
-    def profile():
-        return session.execute(f"SELECT value FROM {keyspace}.settings WHERE name = 'profile'").one().value
-
-    with contextlib.closing(Server(settings)) as server:
-        server.domain_add(DOMAIN)
-        session.execute(f"UPDATE {keyspace}.settings SET value = 'lwt-free' WHERE name = 'profile'")
-        assert "schema finalize" in refusal(server)
-        session.execute(f"UPDATE {keyspace}.settings SET value = 'lwt-free/finalized' WHERE name = 'profile'")
-        old = uuid.uuid1()
-        session.execute(f"INSERT INTO {keyspace}.tasks (kind, id, executedOn, state) VALUES ('presence', %s, 'mx9 (42)', 'upgraded')",
-                        [old])
-        assert "mx9 (42) runs a release that ignores holds" in refusal(server) and profile() == "lwt-free/finalized"
-        session.execute(f"DELETE FROM {keyspace}.tasks WHERE kind = 'presence' AND id = %s", [old])
-        server.user_add(f"stolen@{DOMAIN}", "correct-horse-battery")
-        assert b"schema finalize" in server.cli("user", "lockdown", f"stolen@{DOMAIN}").stderr and profile() == "lwt-free/finalized"
-        server.cli("hold", "add", DOMAIN, "--reason", "case 1")
-        server.cli("schema", "upgrade", timeout=300)
-        assert profile() == "lwt-free/finalized/holds" and b"case 1" in server.cli("hold", "list").stdout
 
 
 @pytest.mark.long

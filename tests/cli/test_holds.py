@@ -13,7 +13,6 @@ from test_api import Api, token
 from support import holds, self_service, store_migration
 from support.backups import tree
 from support.damage import change, rows
-from support.encryption import stored_version
 from support.holds import ANN, BOB, CY, place, release, vault
 from support.mirror import pair
 from support.site import DOMAIN, Site
@@ -61,7 +60,7 @@ def test_a_hold_in_an_encrypted_store(stack, tmp_path):
     place(site, ANN)
     site.server.restart()
     holds.delete_by(site, ANN, ["by_pop3"])
-    assert vault(site, ANN) == ["by_pop3"] and rows(site.server, "PRAGMA user_version") == [(11,)]
+    assert vault(site, ANN) == ["by_pop3"]
 
 
 def test_only_known_code_removes_message_rows():
@@ -132,19 +131,7 @@ def test_bad_arguments_are_refused(words, code, text):
         server.user_add(ANN, holds.PASSWORD)
         result = server.cli("hold", "add", *words, check=False)
         assert result.returncode == code and text in result.stderr.decode()
-        assert server.json("hold", "list") == [] and rows(server, "PRAGMA user_version") == [(stored_version(7),)]
-
-
-@pytest.mark.unencrypted
-def test_a_hold_needs_a_finalized_store_and_locks_out_older_releases(site):
-    site.server.stop()
-    rows(site.server, "PRAGMA user_version = 5")
-    assert "schema finalize" in site.refusal("hold", "add", DOMAIN, "--reason", "x")
-    site.run("schema", "finalize")
-    place(site, DOMAIN)
-    assert "already finalized" in site.run("schema", "finalize")
-    site.server.start()
-    assert rows(site.server, "PRAGMA user_version") == [(stored_version(9),)]
+        assert server.json("hold", "list") == []
 
 
 @pytest.mark.parametrize("selection", [[], ["--domain", DOMAIN], ["--user", ANN]])
@@ -157,7 +144,6 @@ def test_holds_survive_a_backup(site, selection):
     site.server.stop()
     site.server.data_dir.rename(site.backups / "unused")
     site.run("restore", site.backups / "one")
-    assert rows(site.server, "PRAGMA user_version") == [(stored_version(9),)]
     assert {item["id"] for item in site.json("hold", "list")} == (placed if selection else placed | foreign)
     assert vault(site, ANN) == ["by_pop3"] and "legal hold" in site.refusal("deleted", "purge", ANN, "--yes")
 
@@ -232,7 +218,6 @@ def test_holds_survive_a_promotion_and_a_later_one_is_reported(stack):
     primary.stop()
     mirror.cli("mirror", "promote")
     assert vault(mirror, user) == ["one"] and "legal hold" in mirror.refusal("deleted", "purge", user, "--days", "0", "--yes")
-    assert rows(mirror, "PRAGMA user_version") == [(stored_version(9),)]
     assert "repeat `hold add`" in mirror.cli("mirror", "recover", primary.data_dir).stdout.decode()
 
 

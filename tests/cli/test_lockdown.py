@@ -1,18 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What stays ended after `user lockdown` and `user resume`, and the lock-out of releases that would ignore a guard."""
+"""What stays ended after `user lockdown` and `user resume`."""
 
 import contextlib
 import datetime
-import sqlite3
 
 import pytest
 
 from support import logins
-from support.encryption import stored_version
 from support.mirror import pair
 from support.site import DOMAIN, PASSWORD, Site
-
-from conftest import Store
 
 ANN, BOB, CY = (f"{name}@{DOMAIN}" for name in ("ann", "bob", "cy"))
 
@@ -21,15 +17,6 @@ ANN, BOB, CY = (f"{name}@{DOMAIN}" for name in ("ann", "bob", "cy"))
 def stack():
     with contextlib.ExitStack() as one:
         yield one
-
-
-def sql(server, statement):
-    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db", isolation_level=None)) as database:
-        return database.execute(statement).fetchall()
-
-
-def schema_version(server):
-    return sql(server, "PRAGMA user_version")[0][0]
 
 
 def valid_after(site, user):
@@ -59,7 +46,6 @@ def test_earlier_tokens_stay_invalid(stack):
     site.run("backup", site.backups / "after", "--user", BOB)
     site.server.stop()
     site.run("restore", site.backups / "before", "--force", "--keep-revocations")
-    assert schema_version(site.server) == stored_version(10)
     site.server.start()
     assert (logs_in(BOB, time + 1), logs_in(BOB, time)) == (True, False)
 
@@ -96,37 +82,4 @@ def test_a_mirror_keeps_a_lockdown(stack):
     primary.cli("user", "lockdown", ANN)
     mirror.run("mirror")
     mirror.catch_up()
-    assert schema_version(mirror) == stored_version(10)
     assert mirror.json("user", "show", ANN)["credentials_valid_after"] == primary.json("user", "show", ANN)["credentials_valid_after"]
-
-
-@pytest.mark.parametrize(("harmless", "guard", "version"), [
-    ("user suspend USER", "second-factor oidc USER", 9),
-    ("domain set all --isolation off", "domain set all --isolation on", 9),
-    ("policy set all outside-forwarding allow", "policy set all outside-forwarding deny", 9),
-    ("user lockdown USER --dry-run", "user lockdown USER", 10),
-])
-@pytest.mark.unencrypted
-def test_a_guard_locks_out_the_releases_that_ignore_it(stack, harmless, guard, version):
-    server = stack.enter_context(contextlib.closing(Store({"oidc": {"issuer": "https://id.example.org", "audiences": ["mail"]}})))
-    server.domain_add(DOMAIN)
-    server.user_add(ANN, PASSWORD)
-    server.cli(*harmless.replace("USER", ANN).split())
-    assert schema_version(server) == 7
-    assert b"older release" not in server.cli(*guard.replace("USER", ANN).split()).stderr
-    assert schema_version(server) == version
-
-
-@pytest.mark.unencrypted
-def test_a_guard_works_during_an_upgrade_and_finalizing_locks_out(stack):
-    server = stack.enter_context(contextlib.closing(Store()))
-    server.domain_add(DOMAIN)
-    server.user_add(ANN, PASSWORD)
-    sql(server, "PRAGMA user_version = 5")
-    assert b"schema finalize" in server.cli("user", "lockdown", ANN).stderr
-    assert server.json("user", "show", ANN)["suspended"] and schema_version(server) == 5
-    assert b"0.2.0 and earlier releases can no longer open it" in server.cli("schema", "finalize").stdout
-    assert schema_version(server) == 10
-    sql(server, "PRAGMA user_version = 7")
-    server.start()
-    assert schema_version(server) == 10

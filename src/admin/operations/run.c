@@ -4,7 +4,6 @@
 #include <limits.h>
 
 #include "account/address.h"
-#include "account/guards.h"
 #include "account/lost_writes.h"
 #include "account/name_guard.h"
 #include "account/old_names.h"
@@ -213,13 +212,8 @@ static int run(struct ph_admin *admin, const struct ph_op_declaration *declarati
     struct ph_name_guard guard;
     ph_name_guard_begin(&guard, admin->accounts, &op.arena);
     result = result == PH_OK ? guard_names(declaration, &op, &guard) : result;
-    const uint64_t mark =
-        admin->accounts == NULL ? 0 : ph_account_states_mark(ph_accounts_states(admin->accounts));
     result = result == PH_OK ? run_in_turn(declaration, &op) : result;
     result = ph_name_guard_end(&guard, result, err);
-    if (result == PH_OK && admin->accounts != NULL) {
-        ph_op_warn(&op, ph_guards_warning(admin->accounts, mark));
-    }
     ph_audit_end(admin, &entry, result, op.result);
     if (ph_grant_is_limited(request->grant)) {
         redact_answer(&op, result);

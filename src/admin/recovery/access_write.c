@@ -12,7 +12,7 @@
 #include "admin/recovery/access_items.h"
 #include "admin/recovery/person.h"
 #include "base/local.h"
-#include "db/holds.h"
+#include "db/cluster.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/user/scripts.h"

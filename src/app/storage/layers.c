@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "account/account_state.h"
-#include "account/guards.h"
 #include "account/set_up.h"
 #include "admin/audit/audit.h"
 #include "admin/health/backup_state.h"
@@ -266,10 +265,6 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
     }
     if (!layers->is_brief) { /* raises the problem, or spares the first client a read */
         (void)!ph_accounts_check_set_up(layers->accounts, &(struct ph_error){0});
-    }
-    if (!layers->is_brief &&
-        !is_cassandra(layers)) { /* for guards that 0.2.0 stored; the next start tries again */
-        (void)!ph_guards_protect(layers->db, &(struct ph_error){0});
     }
     const struct ph_auth_options auth = {
         .accounts = layers->accounts,

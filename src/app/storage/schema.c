@@ -3,7 +3,6 @@
 
 #include <unistd.h>
 
-#include "account/guards.h"
 #include "admin/recovery/recovery.h"
 #include "app/storage/ask.h"
 #include "app/storage/layers.h"
@@ -17,29 +16,6 @@ static bool is_encrypted(const char *directory)
     return ph_sqlite_key_row(directory, &row, &(struct ph_error){0}) == PH_OK && row.is_encrypted;
 }
 
-/* Locks out for the guards that were stored before the store was finalized. */
-static int protect_guards(const struct ph_config *config, const char **out_text, struct ph_error *err)
-{
-    static const char *const texts[] = {
-        [PH_RELEASE_ANY] = "the store is finalized: 0.1.0 can no longer open it",
-        [PH_RELEASE_0_2] = "the store is finalized: 0.1.0 and 0.1.1 can no longer open it",
-        [PH_RELEASE_AFTER_0_2] = "the store is finalized: 0.2.0 and earlier releases can no longer open it"};
-    struct ph_layers layers;
-    struct ph_log log;
-    if (is_encrypted(config->root->data_dir)) {
-        *out_text = texts[PH_RELEASE_AFTER_0_2];
-        return PH_OK;
-    }
-    ph_log_init(&log, STDERR_FILENO, PH_LOG_KV, PH_LOG_WARNING, &ph_clock_system);
-    int result = ph_layers_open(&layers, config, &log, true, err);
-    if (result == PH_OK) {
-        result = ph_guards_protect(layers.db, err);
-        *out_text = texts[ph_db_oldest_release(layers.db)];
-        ph_layers_close(&layers);
-    }
-    return result;
-}
-
 static int finalize_sqlite(const struct ph_config *config, ph_sqlite_schema_each *each, void *ctx,
                            struct ph_error *err)
 {
@@ -48,7 +24,7 @@ static int finalize_sqlite(const struct ph_config *config, ph_sqlite_schema_each
     int result = ph_sqlite_is_finalized(config->root->data_dir, &was_finalized, err);
     if (result == PH_OK && !was_finalized) {
         result = ph_sqlite_finalize(config->root->data_dir, err);
-        result = result == PH_OK ? protect_guards(config, &text, err) : result;
+        text = "the store is finalized";
     }
     if (result == PH_OK) {
         each(text, NULL, ctx);

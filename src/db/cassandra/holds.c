@@ -1,60 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* As in finalize.c, the presence rows are checked before and after the lock-out, because an older process may start in between. */
 #include "db/cassandra/holds.h"
 
 #include "base/local.h"
 #include "db/cassandra/engine.h"
-#include "db/optional.h"
 #include "net/pool.h"
 
 enum { TEXT_BYTES = 256 };
-/* Every datacenter has this setting before any hold is written. The profile cannot serve: an encrypted keyspace always admits holds. */
+/* Every datacenter has this setting before any hold is written. */
 static const char USED_SETTING[] = "holds_used";
-
-static int check_processes(const struct ph_cassandra *engine, struct ph_error *err)
-{
-    struct ph_cassandra_laggards laggards;
-    PH_TRY(ph_cassandra_presence_laggards(engine->session, engine->keyspace.name, &laggards, err));
-    return laggards.without_holds[0] != '\0'
-               ? ph_fail(
-                     err, PH_EBUSY,
-                     "%.60s runs a release that ignores holds: upgrade or stop it first. A killed process "
-                     "stays listed for two minutes.",
-                     laggards.without_holds)
-               : PH_OK;
-}
-
-/* Only `schema finalize` locks out 0.2.0, because the servers must first agree on the new tables. */
-int ph_cassandra_lock_out(struct ph_db *db, enum ph_release oldest, struct ph_error *err)
-{
-    const struct ph_cassandra *engine = (const struct ph_cassandra *)db;
-    struct ph_cassandra_remembered remembered;
-    if (engine->keyspace.is_shared) {
-        return ph_fail(err, PH_EDENIED,
-                       "holds are not possible in a keyspace shared with James, which ignores them");
-    }
-    if (oldest > PH_RELEASE_0_2) {
-        return ph_fail(err, PH_EDENIED, "0.2.0 can open the keyspace: run `posthouse schema finalize`");
-    }
-    PH_TRY(ph_cassandra_remembered_read(engine->session, engine->keyspace.name, &remembered, err));
-    if (remembered.finalized_us == 0) {
-        return ph_fail(err, PH_EDENIED, "holds need a finalized keyspace: run `posthouse schema finalize`");
-    }
-    if (remembered.profile != engine->keyspace.profile) {
-        return ph_cassandra_fail_outdated(err);
-    }
-    if (!remembered.admits_holds) {
-        PH_TRY(check_processes(engine, err));
-        PH_TRY(ph_cassandra_profile_put(engine->session, &engine->keyspace, PH_CASSANDRA_HOLDS_SUFFIX, err));
-    }
-    PH_TRY(check_processes(engine, err));
-    atomic_store(&db->oldest_release, oldest);
-    return PH_OK;
-}
 
 int ph_cassandra_admit_holds(struct ph_db *db, struct ph_error *err)
 {
     const struct ph_cassandra *engine = (const struct ph_cassandra *)db;
+    if (engine->keyspace.is_shared) {
+        return ph_fail(err, PH_EDENIED,
+                       "holds are not possible in a keyspace shared with James, which ignores them");
+    }
     return ph_cassandra_setting_put(engine->session, engine->keyspace.name, USED_SETTING, "true", err);
 }
 

@@ -95,7 +95,7 @@ static inline unsigned ph_cassandra_variant(const struct ph_cassandra_keyspace *
 #define PH_CASSANDRA_DERIVED_WANTED "derived_wanted"
 /* Follows the name in the setting "profile" to lock out releases without derived tables: they refuse a profile that they do not know. */
 #define PH_CASSANDRA_FINALIZED_SUFFIX "/finalized"
-/* Replaces it to lock out the releases before 0.2.0 too (db/lock_out.h). */
+/* Replaces it to lock out the releases before 0.2.0 too. */
 #define PH_CASSANDRA_HOLDS_SUFFIX "/finalized/holds"
 /* Takes the place of both in an encrypted keyspace, to lock out releases without encryption or holds. */
 #define PH_CASSANDRA_ENCRYPTED_SUFFIX "/encrypted"

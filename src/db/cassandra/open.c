@@ -117,10 +117,9 @@ static void close_engine(struct ph_db *db)
         .remote_stats = remote_stats, .measure = ph_cassandra_measure, .close = close_engine,            \
         .clock_offset_us = ph_cassandra_clock_offset_us, .datacenters = ph_cassandra_datacenters,        \
         .skip_numbers = skip_numbers, .grace_seconds = ph_cassandra_grace_seconds,                       \
-        .lock_out = ph_cassandra_lock_out, .admit_holds = ph_cassandra_admit_holds,                      \
-        .find_annotation = ph_cassandra_find_annotation, .key_row_get = ph_cassandra_key_row_get,        \
-        .poll_replication = ph_cassandra_poll_replication, .check_source = ph_cassandra_check_source,    \
-        .key_row_replace = ph_cassandra_key_row_replace,                                                 \
+        .admit_holds = ph_cassandra_admit_holds, .find_annotation = ph_cassandra_find_annotation,        \
+        .key_row_get = ph_cassandra_key_row_get, .poll_replication = ph_cassandra_poll_replication,      \
+        .check_source = ph_cassandra_check_source, .key_row_replace = ph_cassandra_key_row_replace,      \
     }
 
 /* By profile, then by whether it is shared; the last is a keyspace of profile lwt that was of another. */

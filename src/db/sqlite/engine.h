@@ -25,6 +25,8 @@ enum { PH_SQLITE_PARAMS_MAX = 24, PH_SQLITE_BUSY_MS = 5000 };
 /* What begins and ends a transaction. */
 enum ph_sqlite_kept { PH_SQLITE_BEGIN, PH_SQLITE_BEGIN_READS, PH_SQLITE_COMMIT, PH_SQLITE_KEPT_COUNT };
 
+struct ph_sqlite;
+
 struct ph_sqlite_connection {
     sqlite3 *handle;
     bool keeps_wal;         /* closing leaves a write-ahead log; set if one existed when it connected */
@@ -82,10 +84,6 @@ int ph_sqlite_schema_move_summaries(struct ph_sqlite_connection *connection, ph_
 int ph_sqlite_schema_is_finalized(struct ph_sqlite_connection *connection, bool *out_is_finalized,
                                   struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_schema_finalize(struct ph_sqlite_connection *connection, struct ph_error *err) PH_MUST_USE;
-/* Like ph_db_lock_out, for the thread that has the writer's connection. With PH_RELEASE_ANY it only reads the oldest release. */
-struct ph_sqlite;
-int ph_sqlite_schema_lock_out(struct ph_sqlite *engine, enum ph_release oldest,
-                              struct ph_error *err) PH_MUST_USE;
 
 /* ---- summaries.c ---- */
 
@@ -228,7 +226,6 @@ int ph_sqlite_change_journal_drop(struct ph_sqlite_connection *connection, struc
 
 /* ---- key_row.c ---- */
 
-int ph_sqlite_lock_out(struct ph_db *db, enum ph_release oldest, struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_key_row_get(struct ph_db *db, struct ph_db_key_row *out_row, struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_key_row_replace(struct ph_db *db, const char *before, const char *after, bool *out_is_applied,
                               struct ph_error *err) PH_MUST_USE;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The key row (db/key_row.h) and the lock-out (db/lock_out.h). Neither is a named statement: not every store has the table `settings`,
- * and a pragma takes no parameter. */
+/* The key row (db/key_row.h). The named statements cannot reach the table `settings`. */
 #include "base/local.h"
 #include "db/sqlite/engine.h"
 
@@ -23,8 +22,7 @@ int ph_sqlite_key_row_get(struct ph_db *db, struct ph_db_key_row *out_row, struc
 struct change {
     struct ph_plan_hook hook;
     struct ph_sqlite *engine;
-    char *sql; /* NULL: a lock-out */
-    enum ph_release oldest;
+    char *sql;
     bool is_applied;
     int result;
     struct ph_error *err;
@@ -36,9 +34,7 @@ static void run_change(struct ph_plan *plan, struct ph_plan_hook *hook, int plan
     struct change *change = (struct change *)hook;
     struct ph_sqlite_connection *connection = &change->engine->writer.connection;
     if (plan_result == PH_OK) {
-        change->result = change->sql != NULL
-                             ? ph_sqlite_exec(connection, change->sql, change->err)
-                             : ph_sqlite_schema_lock_out(change->engine, change->oldest, change->err);
+        change->result = ph_sqlite_exec(connection, change->sql, change->err);
         change->is_applied = change->result == PH_OK && sqlite3_changes(connection->handle) == 1;
     }
 }
@@ -68,9 +64,4 @@ int ph_sqlite_key_row_replace(struct ph_db *db, const char *before, const char *
     *out_is_applied = change.is_applied;
     sqlite3_free(change.sql);
     return result;
-}
-
-int ph_sqlite_lock_out(struct ph_db *db, enum ph_release oldest, struct ph_error *err)
-{
-    return apply_change(db, &(struct change){.oldest = oldest, .err = err});
 }

@@ -131,7 +131,6 @@ static int open_writer(struct ph_sqlite *engine, const struct ph_sqlite_options 
     if (result == PH_OK) {
         result = ph_sqlite_schema(connection, options, err);
     }
-    result = result == PH_OK ? ph_sqlite_schema_lock_out(engine, PH_RELEASE_ANY, err) : result;
     if (result == PH_OK) {
         struct ph_db_key_row row;
         result = ph_sqlite_schema_key_row(connection, &row, err);
@@ -215,7 +214,6 @@ static const struct ph_db_engine functions = {
     .skip_numbers = ph_sqlite_skip_numbers,
     .last_activity = ph_sqlite_last_activity,
     .check_source = ph_sqlite_check_source,
-    .lock_out = ph_sqlite_lock_out,
     .key_row_get = ph_sqlite_key_row_get,
     .key_row_replace = ph_sqlite_key_row_replace,
     .close = close_engine,

@@ -18,7 +18,7 @@
  *
  * Version 8 is version 7 with encrypted values, which an older program would report as damage. Only 0.2.0 created such stores.
  *
- * Versions 9 and 10 are version 7 that has, or had, a guard (db/lock_out.h): one that needs 0.2.0, and one that needs a later release.
+ * Versions 9 and 10 are version 7 that has, or had, a guard: one that needs 0.2.0, and one that needs a later release.
  * Version 11 is version 8 that 0.2.0 cannot open, so its new values are bound to their rows. A new encrypted store starts there.
  *
  * Only a store that is encrypted or was created with the separator '/' has the table `settings`. The separator does not change the version:
@@ -34,21 +34,11 @@
 
 enum { APPLICATION_ID = 0x506F7374 /* "Post" */, SCHEMA_VERSION = 5, NEWEST_VERSION = 11 };
 
-/* The versions of finalized stores, by the oldest release that opens them. */
-static const int plain_versions[] = {PH_SQLITE_FINALIZED_VERSION, 9, 10};
-static const int encrypted_versions[] = {[PH_RELEASE_0_2] = 8, [PH_RELEASE_AFTER_0_2] = NEWEST_VERSION};
+enum { FIRST_ENCRYPTED_VERSION = 8 };
 
 static bool is_encrypted(int64_t version)
 {
-    return version == encrypted_versions[PH_RELEASE_0_2] ||
-           version == encrypted_versions[PH_RELEASE_AFTER_0_2];
-}
-
-static enum ph_release oldest_release_of(int64_t version)
-{
-    return version >= plain_versions[PH_RELEASE_AFTER_0_2] ? PH_RELEASE_AFTER_0_2
-           : version > PH_SQLITE_FINALIZED_VERSION         ? PH_RELEASE_0_2
-                                                           : PH_RELEASE_ANY;
+    return version == FIRST_ENCRYPTED_VERSION || version == NEWEST_VERSION;
 }
 
 static const char *const tables[] = {
@@ -107,8 +97,7 @@ static int make_tables(struct ph_sqlite_connection *connection, const struct ph_
 {
     char ids[96];
     snprintf(ids, sizeof ids, "PRAGMA application_id = %d; PRAGMA user_version = %d", APPLICATION_ID,
-             options->new_key_row == NULL ? PH_SQLITE_FINALIZED_VERSION
-                                          : encrypted_versions[PH_RELEASE_AFTER_0_2]);
+             options->new_key_row == NULL ? PH_SQLITE_FINALIZED_VERSION : NEWEST_VERSION);
     int result = ph_sqlite_exec(connection, "BEGIN IMMEDIATE", err);
     for (size_t i = 0; result == PH_OK && i < sizeof tables / sizeof tables[0]; i++) {
         result = ph_sqlite_exec(connection, tables[i], err);
@@ -410,7 +399,7 @@ int ph_sqlite_schema_is_finalized(struct ph_sqlite_connection *connection, bool 
     int64_t version = 0;
     int result = read_version(connection, &is_empty, &version, err);
     *out_is_finalized =
-        is_empty || (version >= PH_SQLITE_FINALIZED_VERSION && version != encrypted_versions[PH_RELEASE_0_2]);
+        is_empty || (version >= PH_SQLITE_FINALIZED_VERSION && version != FIRST_ENCRYPTED_VERSION);
     return result == PH_OK && !*out_is_finalized ? check_complete(connection, version, err) : result;
 }
 
@@ -425,29 +414,8 @@ int ph_sqlite_schema_finalize(struct ph_sqlite_connection *connection, struct ph
 {
     int64_t version = 0;
     const int result = read_number(connection, "PRAGMA user_version", &version, err);
-    const int finalized =
-        is_encrypted(version) ? encrypted_versions[PH_RELEASE_AFTER_0_2] : PH_SQLITE_FINALIZED_VERSION;
+    const int finalized = is_encrypted(version) ? NEWEST_VERSION : PH_SQLITE_FINALIZED_VERSION;
     return result == PH_OK && version < finalized ? set_version(connection, finalized, err) : result;
-}
-
-int ph_sqlite_schema_lock_out(struct ph_sqlite *engine, enum ph_release oldest, struct ph_error *err)
-{
-    struct ph_sqlite_connection *connection = &engine->writer.connection;
-    int64_t version = 0;
-    int result = read_number(connection, "PRAGMA user_version", &version, err);
-    if (result == PH_OK && oldest > oldest_release_of(version)) {
-        if (version < PH_SQLITE_FINALIZED_VERSION) {
-            return ph_fail(
-                err, PH_EDENIED,
-                "this needs a finalized store: stop the server and run `posthouse schema finalize`");
-        }
-        version = (is_encrypted(version) ? encrypted_versions : plain_versions)[oldest];
-        result = set_version(connection, (int)version, err);
-    }
-    if (result == PH_OK) {
-        atomic_store(&engine->db.oldest_release, oldest_release_of(version));
-    }
-    return result;
 }
 
 int ph_sqlite_schema_key_row(struct ph_sqlite_connection *connection, struct ph_db_key_row *out_row,

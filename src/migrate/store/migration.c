@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "account/guards.h"
+#include "account/holds.h"
 #include "base/local.h"
 #include "db/plan_notes.h"
 #include "mailbox/cluster/backend.h"
@@ -336,7 +336,7 @@ int ph_migration_run(const struct ph_migration_options *options, struct ph_migra
     const uint64_t begun_us = ph_mono_us(m.target->clock);
     m.replica = ph_replica_begin(m.target->mailboxes);
     result = result == PH_OK ? ph_rounds_run(&m) : result;
-    result = result == PH_OK ? ph_guards_protect(m.target->db, err) : result;
+    result = result == PH_OK ? ph_holds_admit_copied(m.target->db, err) : result;
     result = result == PH_OK && m.is_final ? ph_checkpoint_get(m.target->db, NULL, &checkpoint, err) : result;
     result = result == PH_OK && m.is_final ? check_source_stopped(&m) : result;
     if (result == PH_OK && m.is_final && out_counts->is_from_james && options->check_james != NULL) {

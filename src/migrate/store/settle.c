@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "migrate/store/settle.h"
 
-#include "account/guards.h"
+#include "account/holds.h"
 #include "account/identity.h"
 #include "mailbox/hidden.h"
 #include "mailbox/message/copy.h"
@@ -227,7 +227,7 @@ int ph_settle_drop_removed(const struct ph_migration_store *store, struct ph_err
     }
     temporaries_fini(&t);
     /* A pass does this only at its end. */
-    return result == PH_OK ? ph_guards_protect(store->db, err) : result;
+    return result == PH_OK ? ph_holds_admit_copied(store->db, err) : result;
 }
 
 static int count_copy(size_t index, const struct ph_message_state *state, void *ctx)

@@ -107,7 +107,7 @@ void ph_docs_records(void)
         print_fields(kind);
         printf(" | %s | %s | ", owners[kind->owner], ph_lifetime_text(kind));
         if (ph_record_is_state(kind)) {
-            printf("state `%c`%s |\n", kind->id, (kind->effects & PH_IS_GUARD) != 0 ? ", a guard" : "");
+            printf("state `%c` |\n", kind->id);
         } else if (kind->tables == NULL) {
             printf("partition `%s` |\n", kind->partition.space);
         } else {
