@@ -113,9 +113,8 @@ class Day:
         self.ask(f"stock {self.size.stock}")
         measure.progress(f"{self.site.name}: connecting the clients")
         self.ask("connect")
-        if self.site.keeps_passwords:
-            seconds = self.size.warm_up_seconds + self.size.fixed_seconds + self.size.steps * self.size.step_seconds
-            self.ask(f"introduce {seconds}")
+        seconds = self.size.warm_up_seconds + self.size.fixed_seconds + self.size.steps * self.size.step_seconds
+        self.ask(f"introduce {seconds}")
         os.sync()
         self.step(self.size.rate, self.size.warm_up_seconds)
         fixed = self.step(self.size.rate, self.size.fixed_seconds)
@@ -150,8 +149,6 @@ def measure_sites(directory: pathlib.Path, build: pathlib.Path, size: Size, opti
         if options.with_peers:
             sites.append(day_servers.Stack(directory / "stack", ours.password_hash))
         sites.append(day_servers.Floor(directory / "floor", build / "bench" / "posthouse-floor", world))
-        if options.one_process:
-            sites.append(day_servers.OneProcess(directory / "single", build / "posthouse"))
         if options.baseline:
             sites.append(day_servers.Baseline(directory / "baseline", options.baseline))
         return results | {"sites": {site.name: measure_site(site, world, build, size) for site in sites}}
@@ -174,7 +171,6 @@ def main() -> None:
     parser.add_argument("--data", metavar="DIR", help="where to put the stores")
     parser.add_argument("--quick", action="store_true", help="few accounts and short steps; writes no documentation")
     parser.add_argument("--without-peers", dest="with_peers", action="store_false", help="no Postfix and Dovecot; writes no documentation")
-    parser.add_argument("--one-process", action="store_true", help="also run Posthouse without a front process")
     parser.add_argument("--baseline", type=baseline.executable, metavar="BINARY", help="also run this Posthouse binary")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     for field in dataclasses.fields(Size):

@@ -175,7 +175,6 @@ class World(Processes):
 class Site(Processes):
     name: str
     stock_listener: tuple[str, str]  # the port and greeting for the mail that the accounts start with
-    keeps_passwords = True  # whether a verified password needs no second slow hash
     is_searched = True  # whether to search for the highest load
 
     def start(self, accounts: int) -> None:
@@ -251,8 +250,6 @@ class Baseline(Posthouse):
     def __init__(self, directory: pathlib.Path, binary: pathlib.Path) -> None:
         super().__init__(directory, binary)
         self.name = output_of(binary, "--version").splitlines()[0]
-        check = [*self.command, "--set", "auth.cache_until_changed=true", "check-config"]
-        self.keeps_passwords = subprocess.run(check, capture_output=True, check=False).returncode == 0
 
 
 class Floor(Site):
@@ -268,15 +265,6 @@ class Floor(Site):
 
     def start(self, accounts: int) -> None:
         self.launch([self.binary, str(accounts), self.world.dkim_key, self.world.sink_pem, self.directory / "mail"], (ADDRESS, 25))
-
-
-class OneProcess(Posthouse):
-    name = "without a front process"
-    is_searched = False
-
-    def start(self, accounts: int) -> None:
-        self.command += ["--set", "sandbox.front_process=false"]
-        super().start(accounts)
 
 
 class Stack(Site):

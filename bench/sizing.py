@@ -66,7 +66,6 @@ class Deployment:
         cassandra = {"contact_points": [f"{HOST}:{self.node.port}"], "local_datacenter": "dc1", "keyspace": KEYSPACE, "profile": "deferred"}
         local = ["127.0.0.0/8"]
         return {
-            "compatibility_level": 1,
             "store": {"engine": "cassandra"},
             "cassandra": cassandra,
             "auth": {"plaintext_networks": local, "trusted_networks": local, "argon2_memory_kib": 64, "argon2_passes": 1},

@@ -6,9 +6,6 @@
 #     posthouse check-config        validates this file after a manual change
 #     systemctl restart posthouse   or: service posthouse restart
 
-# Selects the defaults of all other keys. An upgrade never raises it.
-compatibility_level: 4
-
 data_dir: /var/lib/posthouse
 # System user that the server switches to when started as root.
 user: posthouse

@@ -2,9 +2,6 @@
 #
 # Example Posthouse configuration. posthouse.yaml(5) lists all keys; `posthouse check-config` validates the file.
 
-# Selects the defaults of all other keys. An upgrade never raises it.
-compatibility_level: 4
-
 # Host name used in greetings and Received fields. Default: the machine's host name.
 hostname: mx.example.org
 

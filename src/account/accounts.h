@@ -24,7 +24,6 @@ struct ph_accounts_options {
     unsigned pbkdf2_iterations; /* with is_shared_with_james; 0: the default */
     const char *default_domain; /* of login names without one; NULL or empty: none */
     bool is_shared_with_james;  /* passwords are set in a form that James verifies, and never renewed */
-    bool logs_in_after_rename;  /* see ph_user_follow_login */
     bool can_send;              /* mappings may have outside targets */
 };
 

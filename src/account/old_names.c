@@ -72,8 +72,6 @@ int ph_user_follow_login(struct ph_accounts *accounts, struct ph_bytes *name, st
     const struct ph_bytes domain = ph_domain_of(*name);
     const bool may_follow =
         ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_RENAMED, *name, NULL, NULL) &&
-        (ph_accounts_options(accounts)->logs_in_after_rename ||
-         ph_domain_new_name(accounts, domain, arena).len > 0) &&
         !ph_domain_is_suspended(accounts, domain);
     return may_follow ? ph_user_follow_rename(accounts, name, arena, err) : PH_OK;
 }

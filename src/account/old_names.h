@@ -19,8 +19,7 @@ int ph_address_follow_aliases(struct ph_accounts *accounts, struct ph_bytes *add
 /* Replaces *NAME by the present name of the account that had it, if the address leads only to that account and has its customer. */
 int ph_user_follow_rename(struct ph_accounts *accounts, struct ph_bytes *name, struct ph_arena *arena,
                           struct ph_error *err) PH_MUST_USE;
-/* The same for a login name. Without the option `logs_in_after_rename`, only the rename of a whole domain counts.
- * No name in a suspended domain does. */
+/* The same for a login name, unless its domain is suspended. */
 int ph_user_follow_login(struct ph_accounts *accounts, struct ph_bytes *name, struct ph_arena *arena,
                          struct ph_error *err) PH_MUST_USE;
 

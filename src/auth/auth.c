@@ -62,7 +62,7 @@ int ph_auth_new(const struct ph_auth_options *options, struct ph_auth **out_auth
     auth->options = *options;
     auth->credentials = ph_credential_cache_new(options->clock, options->rand, options->cache_entries_max,
                                                 options->cache_seconds);
-    if (options->caches_until_changed && options->cache_seconds > 0) {
+    if (options->cache_seconds > 0) {
         auth->matches =
             ph_credential_cache_new(options->clock, options->rand, options->cache_entries_max, UINT32_MAX);
     }

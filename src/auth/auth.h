@@ -34,7 +34,6 @@ struct ph_auth_options {
     unsigned hash_queue_max;
     unsigned cache_seconds;
     unsigned cache_entries_max;
-    bool caches_until_changed;      /* after cache_seconds, an unchanged stored hash is not computed again */
     unsigned failures_before_delay; /* per address or user, within failure_window_seconds */
     unsigned failure_delay_ms_max;
     unsigned failures_max; /* then PH_ELIMIT without looking, until the window has passed */

@@ -24,7 +24,6 @@ void ph_test_logins_start(struct ph_test_logins *t, unsigned hash_threads, unsig
                                       .hash_queue_max = queue,
                                       .cache_seconds = 300,
                                       .cache_entries_max = 1000,
-                                      .caches_until_changed = true,
                                       .failures_before_delay = before_delay,
                                       .failure_delay_ms_max = delay_ms,
                                       .failures_max = 20,

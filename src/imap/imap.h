@@ -35,7 +35,6 @@ struct ph_imap_context {
     unsigned keepalive_ms;     /* between responses in IDLE; 0: none are sent */
     char *const *hidden_capabilities;
     size_t hidden_capability_count;
-    bool refuses_respelling; /* of a new mailbox's name, if the client cannot be notified with OLDNAME */
 };
 
 /* Tests whether WORD is a capability that can be hidden. */

@@ -51,7 +51,6 @@ struct ph_jmap {
     const char *push_contact;       /* the VAPID subject; "": the postmaster of hostname */
     char *const *websocket_origins; /* allowed in addition to the server's own */
     size_t websocket_origin_count;
-    unsigned upload_status;
     uint32_t epoch;                     /* of the store: store/account/secret.h */
     _Atomic uint64_t message_max_bytes; /* a reload changes it */
     unsigned recipients_max;            /* of one message */

@@ -75,8 +75,6 @@ struct ph_mailboxes {
     struct ph_node node;
     unsigned news_interval_ms;
     bool shares_with_anyone;
-    bool infers_all_uses;    /* see ph_uses_infer_from_all_names */
-    bool subscribes_granted; /* see ph_subscriptions_include_granted */
     _Atomic bool has_vault;
     struct ph_removals removals;
     atomic_uint last_uid_validity;

@@ -26,7 +26,7 @@ static void choose_limits(struct ph_conn *conn, struct ph_smtp_session *session)
     if (session->transaction == NULL) {
         const bool is_known = ph_smtp_entry_of(conn, session) != PH_ENTRY_SMTP;
         session->limits = ph_smtp_context_of(conn)->limits[is_known ? PH_SMTP_KNOWN : PH_SMTP_STRANGER];
-        session->limits.may_idle |= session->user != NULL; /* at every compatibility level */
+        session->limits.may_idle |= session->user != NULL;
     }
 }
 

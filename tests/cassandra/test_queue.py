@@ -482,7 +482,7 @@ def test_the_tables_for_sending_are_optional_and_added_online(site):
 def holding_server(site, name, takeover_seconds=QUICK):
     """Returns a started server with sending off, whose milter is missing, so that it quarantines all mail."""
     server = site.server(name, takeover_seconds, mode="off")
-    server.config["milters"] = [{"address": f"unix:{server.directory}/none", "default_action": "quarantine", "quarantine_holds": True}]
+    server.config["milters"] = [{"address": f"unix:{server.directory}/none", "default_action": "quarantine"}]
     server.write_config()
     return server.start()
 

@@ -49,7 +49,7 @@ def test_a_dump_gives_an_empty_site_the_same_authors_and_closed_groups(site):
         forwarding allow acme.test --domain bank.test
     """)
     text = dump(site.server, "--with-passwords")
-    copy = domain_reuse.make_site(site.stack, {"compatibility_level": 4})
+    copy = domain_reuse.make_site(site.stack)
     apply(copy.server, text)
     assert dump(copy.server).replace("\n", " ") == dump(site.server).replace("\n", " ")
     for words in (["policy", "list"], ["poster", "list"], ["sender", "list", "--all"]):
@@ -119,7 +119,7 @@ def test_a_dump_names_what_it_lacks_and_closed_shared_mailboxes_return(site):
     """)
     result = site.server.cli("dump", "--with-passwords")
     assert b"desk@acme.test has no members" in result.stderr and b"no second factors" in result.stderr
-    copy = domain_reuse.make_site(site.stack, {"compatibility_level": 4})
+    copy = domain_reuse.make_site(site.stack)
     apply(copy.server, result.stdout.decode())
     assert copy.json("user", "show", "old@acme.test")["closed"]
 
@@ -135,7 +135,7 @@ def test_a_domain_does_not_return_to_its_former_customer(site, change):
 
 def test_a_dump_has_a_customer_that_is_named_after_a_former_domain(site):
     run_all(site, "domain set bank.test --customer none\ndomain rename bank.test a.test\ndomain set a.test --customer none --force")
-    copy = domain_reuse.make_site(site.stack, {"compatibility_level": 4})
+    copy = domain_reuse.make_site(site.stack)
     apply(copy.server, dump(site.server))
     assert copy.json("dump")["domains"] == site.json("dump")["domains"]
 

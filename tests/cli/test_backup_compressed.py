@@ -21,7 +21,7 @@ from support.damage import flip
 from support.small_disk import SmallDisk
 
 COMPRESSED = "posthouse.db.zst"
-LEVEL_4 = SETTINGS | {"compatibility_level": 4, "store": {"reserve_bytes": 0}}
+LEVEL_4 = SETTINGS | {"store": {"reserve_bytes": 0}}
 MESSAGES = [random_message(number, 2000) for number in range(2)]
 
 

@@ -128,7 +128,7 @@ def test_json_has_bytes_alongside_octets(site, tmp_path):
 
 
 def test_renaming_a_domain_asks_only_on_a_terminal():
-    with Store(settings=SETTINGS | {"compatibility_level": 4}) as site:
+    with Store(settings=SETTINGS) as site:
         site.add_alice()
         words = ["--config", site.config_path, "domain", "rename"]
         assert on_terminal([*words, "example.org", "one.example"], [(b"[y/N] ", b"n\n")])[0] == 77

@@ -61,7 +61,7 @@ def test_bad_settings_change_nothing(offline):
 
 
 def test_a_new_domain_gets_a_key_from_level_2(stack):
-    store = stack.enter_context(Store(settings={**SETTINGS, "compatibility_level": 2}, listeners=lists.ADMIN))
+    store = stack.enter_context(Store(settings={**SETTINGS}, listeners=lists.ADMIN))
     printed = store.lines("domain", "add", DOMAIN)
     assert any("._domainkey.example.org. IN TXT" in line for line in printed)
     assert printed == store.lines("domain", "add", DOMAIN) == store.lines("dns", DOMAIN)

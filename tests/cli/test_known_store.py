@@ -60,7 +60,7 @@ def messages(store):
 @pytest.fixture
 def site():
     """A site at level 4 that has served, and is stopped."""
-    with contextlib.closing(Store(SETTINGS | {"compatibility_level": 4, "problems": {"mail_to": []}})) as store:
+    with contextlib.closing(Store(SETTINGS | {"problems": {"mail_to": []}})) as store:
         store.start().add_alice()
         assert send(store) == 250
         store.stop()
@@ -183,7 +183,7 @@ def test_a_restore_with_another_data_dir_does_not_displace_the_site(site):
 
 
 def test_no_store_is_created_in_place_of_a_migrated_one(site):
-    with contextlib.closing(Store(SETTINGS | {"compatibility_level": 4})) as target:
+    with contextlib.closing(Store(SETTINGS)) as target:
         site.cli("store", "migrate", "--to", target.config_path)
         shutil.rmtree(site.data_dir)
         site.data_dir.mkdir(mode=0o700)

@@ -28,7 +28,7 @@ LOGINS = {"imap": ("a AUTHENTICATE PLAIN {}", "a "), "pop3": ("AUTH PLAIN {}", "
 @contextlib.contextmanager
 def office(auth=None, **settings):
     listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "none"} for protocol in [*PROTOCOLS, "smtp", "admin"]]
-    server = Store({"compatibility_level": 1, "auth": AUTH | (auth or {}), **settings}, listeners)
+    server = Store({"auth": AUTH | (auth or {}), **settings}, listeners)
     with server, contextlib.ExitStack() as server.open:
         server.add_alice().user_add(BOB, PASSWORD)
         server.addresses = {protocol: server.address(protocol, "none") for protocol in PROTOCOLS}

@@ -46,7 +46,7 @@ SHAPES = [text.encode() for text in shapes()]
 @pytest.fixture
 def site(request):
     with contextlib.ExitStack() as stack:
-        settings = {"compatibility_level": 4, "log": {"level": "debug"}, "limits": {"message_bytes": 8000000}}
+        settings = {"log": {"level": "debug"}, "limits": {"message_bytes": 8000000}}
         settings["smtp"] = {"check_from_header": getattr(request, "param", False)}
         one = Site(stack, settings, protocols=("smtp", "lmtp"))
         one.add(ANN, BOB)

@@ -34,7 +34,7 @@ def names() -> Iterator[Any]:
 
 @pytest.fixture
 def server(names: Any) -> Iterator[Any]:
-    settings = {"compatibility_level": 2, "dns": {"resolvers": [names.endpoint], "dnssec": "off"}, "sandbox": {"seccomp": "kill"}}
+    settings = {"dns": {"resolvers": [names.endpoint], "dnssec": "off"}, "sandbox": {"seccomp": "kill"}}
     with Store(settings=SETTINGS | settings, listeners=LISTENERS) as running:
         with running.admin() as admin:
             assert "error" not in admin.ask("domain add", {"domain": DOMAIN, "no-key": True})

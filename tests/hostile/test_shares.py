@@ -281,7 +281,7 @@ def test_a_vault_is_limited_unless_it_is_held():
                 assert client.expunge()[0] == "OK"
         return sorted(int(item["subject"]) for item in json.loads(server.cli("--json", "deleted", "list", user).stdout))
 
-    with serving({"compatibility_level": 3, "vault": {"days": 30}}) as server:
+    with serving({"vault": {"days": 30}}) as server:
         for user in (AL, AMY):
             server.cli("quota", "set", user, "--bytes", "16000")
         server.cli("hold", "add", AMY, "--reason", "a lawsuit")

@@ -27,7 +27,7 @@ class ProbedSite(Site):
         resolver = stack.enter_context(NameServer({}, "127.0.0.1", 0)).endpoint
         auth = {"plaintext_networks": ["127.0.0.0/8"], "failures_before_delay": 10000, "failures": 10000, "failure_delay_ms": 0,
                 "trusted_networks": ["127.0.0.0/8"], "argon2_memory_kib": 64, "argon2_passes": 1, "pbkdf2_iterations": 1000}
-        milter = {"address": "unix:/nonexistent/milter", "protocols": ["lmtp"], "default_action": "quarantine", "quarantine_holds": True}
+        milter = {"address": "unix:/nonexistent/milter", "protocols": ["lmtp"], "default_action": "quarantine"}
         settings = {"compatibility_level": model.level, "auth": auth, "milters": [milter],
                     "dns": {"resolvers": [resolver], "dnssec": "off"}, "limits": {"errors": 1000}}
         super().__init__(stack, settings | (store or {}), protocols=("smtp", "lmtp", "admin"), binary=binary)

@@ -46,7 +46,7 @@ def attempt(make_sender, dns, ca):
         usual |= {"relay_tls_certificate_file": str(ours.path), "relay_tls_key_file": str(ours.key_path)}
         dns.publish("".join(f"{name}.example.net. MX 10 {MX}.\n" for name in routes) + f"{MX}. A {host}")
         listed = [{"recipient_domain": f"{name}.example.net", **usual, **keys} for name, keys in routes.items()]
-        server = make_sender(dns=dns, outbound={"routes": listed}, sandbox=STRICT_SANDBOX, compatibility_level=3)
+        server = make_sender(dns=dns, outbound={"routes": listed}, sandbox=STRICT_SANDBOX)
         return server, send_to_each(server, list(routes))
 
     return run

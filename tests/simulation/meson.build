@@ -129,6 +129,7 @@ foreach name : [
   'ph_problem_raise',
   'ph_problems_sweep',
   'ph_resolver_new',
+  'ph_server_front_open',
   'ph_snapshot_load',
   'ph_turnstile_enter',
   'ph_turnstile_leave',

@@ -25,7 +25,7 @@ def make_site(stack: contextlib.ExitStack, settings: dict[str, Any] | None = Non
     auth = {"plaintext_networks": ["127.0.0.0/8"], "trusted_networks": ["127.0.0.0/8"], "failures_before_delay": FAILURES,
             "failures": FAILURES, "failure_delay_ms": 0, "argon2_memory_kib": 64, "argon2_passes": 1}
     missing = f"unix:{stack.enter_context(tempfile.TemporaryDirectory())}/missing"
-    milter = {"address": missing, "protocols": ["lmtp"], "default_action": "quarantine", "quarantine_holds": True}
+    milter = {"address": missing, "protocols": ["lmtp"], "default_action": "quarantine"}
     own = {"auth": auth, "milters": [milter], "smtp": {"postmaster": POSTMASTER}, "dns": {"resolvers": [resolver], "dnssec": "off"}}
     site = Site(stack, {**own, **(settings or {})}, protocols=("smtp", "lmtp", "admin"))
     site.add(POSTMASTER)

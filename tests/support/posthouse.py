@@ -5,7 +5,6 @@
 it bound, and drives the administrator's commands. Stopping is a test too: the exit code must be 0 and no sanitizer may
 have said a word. POSTHOUSE_BIN names the binary, else it is the one that `make` builds.
 With POSTHOUSE_TEST_ENCRYPTED, every store that can be encrypted is, unless its test chooses.
-With POSTHOUSE_TEST_FRONT, every server has a front process, unless its test chooses.
 """
 
 import os
@@ -40,6 +39,14 @@ TCP_LISTENERS = [
 ]
 # A keyspace that is created with these has the change log and the email index from the start.
 WITH_JMAP = [{"protocol": "jmap", "address": "127.0.0.1:0", "tls": "none"}]
+# Servers under test run the defaults, except for these keys. A test's own value for a key prevails.
+TURNED_OFF = {
+    # Both would query the machine's DNS: for a client's address, and for the records that the mail about problems reports.
+    "sender_auth": {"spf": False, "dkim": False, "dmarc": False, "trusted_networks": []},
+    "problems": {"mail_to": [], "mail_customers": False},
+    # The same tests run on a keyspace that is shared with James, which needs ".". They compare whole lists of mailboxes.
+    "mailboxes": {"separator": ".", "defaults": []},
+}
 
 
 class Server:
@@ -47,6 +54,7 @@ class Server:
 
     hash_cost = {}  # hash settings of servers that set none. tests/conftest.py lowers them; benchmarks keep the defaults.
     stop_seconds = STOP_SECONDS
+    turned_off = TURNED_OFF
 
     def __init__(self, settings=None, listeners=None, binary=BINARY, host="127.0.0.1", prefix=()):
         """`settings` are configuration keys over the defaults below; `listeners`, if given, replace the standard ones.
@@ -89,14 +97,14 @@ class Server:
 
     def write_config(self):
         config = self.config
+        if self.binary == BINARY:
+            config = config | {section: keys | config.get(section, {}) for section, keys in self.turned_off.items()}
         is_shared = config.get("cassandra", {}).get("shared_with_james")
         if IS_ENCRYPTED and self.binary == BINARY and not is_shared:
             key = self.directory / "store.key"
             key.touch(0o600)
             key.write_text("5a" * 32)  # the same for all servers of a keyspace
             config = config | {"store": {"encryption_key_file": str(key)} | config.get("store", {})}
-        if os.environ.get("POSTHOUSE_TEST_FRONT") and self.binary == BINARY:
-            config = config | {"sandbox": {"front_process": True} | config.get("sandbox", {})}
         self.config_path.write_text(yaml.safe_dump(config, sort_keys=False))
 
     # ---- Life ----

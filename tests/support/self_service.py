@@ -24,7 +24,6 @@ LISTENERS = [
     {"protocol": "submission", "address": "127.0.0.1:0", "tls": "implicit"},
 ]
 SETTINGS = {
-    "compatibility_level": 1,
     "auth": {"argon2_memory_kib": 64, "argon2_passes": 1, "failures_before_delay": 10000, "failures": 10000},
     "vault": {"days": 30},
     "spam": {"header": "X-Spam-Flag: YES"},

@@ -99,7 +99,7 @@ class Site:
         auth = {"plaintext_networks": ["127.0.0.0/8"], "failures_before_delay": 10000, "failures": 10000, "failure_delay_ms": 0,
                 "argon2_memory_kib": 64, "argon2_passes": 1}
         oidc = {"issuer": self.provider.issuer, "audiences": [AUDIENCE], **settings.pop("oidc", {})}
-        settings = {"compatibility_level": 1, "outbound": outbound, "auth": auth, "oidc": oidc,
+        settings = {"outbound": outbound, "auth": auth, "oidc": oidc,
                     "sandbox": {"directories": [str(self.backups)]}, **settings}
         self.server = stack.enter_context(Server(settings, logins.listeners(*protocols), binary))
         self.server.domain_add(DOMAIN)

@@ -122,8 +122,6 @@ def pytest_task(step: Step, depth: Depth) -> Task:
     task.env |= {"POSTHOUSE_BIN": str(BUILD / step.build / "posthouse"), "POSTHOUSE_BUILD": kind}
     if step.part == "encrypted":
         task.env["POSTHOUSE_TEST_ENCRYPTED"] = "1"
-    if step.suite == "wire" and step.part != "single":
-        task.env["POSTHOUSE_TEST_FRONT"] = "1"
     timeout_s = 900 if step.suite in ("cluster", "drills") else 300  # each test starts several servers or Cassandra nodes
     if kind == "release":
         task.env["POSTHOUSE_STRESS_SECONDS"] = os.environ.get("POSTHOUSE_STRESS_SECONDS", "10")

@@ -66,8 +66,7 @@ COVERS = {
 class Step:
     """One suite on one build. The parts `extended` and `peers` are the release build, with the tests that are marked `extended` or `peer`.
 
-    The part `encrypted` is the release build with an encryption key for every store.
-    The wire tests run with a front process, except in the part `single`."""
+    The part `encrypted` is the release build with an encryption key for every store."""
 
     name: str  # SUITE:PART
     tier: str
@@ -170,7 +169,6 @@ STEPS = [
     Step("migration:encrypted", "all", 130, "peers"),
     Step("recovery:encrypted", "all", 60),
     Step("isolation:encrypted", "all", 25),
-    Step("wire:single", "all", 200),
     Step("outbound:asan", "all", 300, "peers"),
     Step("cli:tsan", "all", 200, "peers"),
     Step("outbound:tsan", "all", 150, "peers"),

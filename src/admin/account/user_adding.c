@@ -48,7 +48,7 @@ static int prepare(struct ph_user_adding *adding, size_t index)
     if (result == PH_OK && is_local && !adding->allows_unclaimed) {
         return ph_fail(
             job.err, PH_EUNAVAILABLE,
-            "cannot claim the name %.100s in every datacenter: wait; or, if nobody adds it there, use `user add --force` or set cluster.add_users_unclaimed",
+            "cannot claim the name %.100s in every datacenter: wait; or, if nobody adds it there, use `user add --force`",
             ph_arena_strdup(job.arena, job.user));
     }
     if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_HOLDERS, job.user, NULL, NULL) &&

@@ -134,7 +134,7 @@
     X(WITH_USERS, "--with-users", 0, NULL, "also delete the domain's users and their mail")                   \
     X(INTO, "--into", 0, "NAME", "restore into this account")                                                 \
     X(KEEP_REVOCATIONS, "--keep-revocations", 0, NULL,                                                        \
-      "keep the replaced store's revocations, passwords and holds; default from level 3")                     \
+      "keep the replaced store's revocations, passwords and holds (default)")                                 \
     X(NO_KEEP_REVOCATIONS, "--no-keep-revocations", 0, NULL, "only list the access that comes back")          \
     X(KEEP_NEWER_MAIL, "--keep-newer-mail", 0, NULL, "add the replaced store's newer mail and users")         \
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \

@@ -119,7 +119,7 @@ struct ph_op_declaration {
     bool is_of_server;       /* it concerns the running server, so it opens no store if none answers */
     bool creates_store;      /* it sets up a site; other commands fail where data_dir holds no SQLite store */
     bool shows_preview;      /* before the warning (app/cli/output/preview.h) */
-    bool needs_no_terminal;  /* without one, it proceeds as with --yes at every compatibility level */
+    bool needs_no_terminal;  /* without one, it proceeds as with --yes */
     const char *warning; /* to be confirmed, unless --yes is given; NULL: nothing is lost by the command */
     const char *summary;
     const char *text;    /* more for the manual; NULL: nothing */

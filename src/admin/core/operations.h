@@ -66,8 +66,6 @@ struct ph_admin {
     _Atomic uint64_t message_max_bytes;
     const char *postmaster; /* smtp.postmaster; may be NULL or empty */
     unsigned password_min_length;
-    unsigned compatibility_level;
-    bool adds_unclaimed_users; /* cluster.add_users_unclaimed */
     char subaddress_separator;
     _Atomic unsigned vault_days;                 /* 0: no vault is kept */
     _Atomic unsigned history_days;               /* 0: no message history is kept */

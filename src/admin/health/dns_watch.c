@@ -47,7 +47,7 @@ static void open_dns(const struct ph_admin *admin, struct ph_dns_query *query)
         admin->has_no_network
             ? ph_fail(
                   &query->failure, PH_EDENIED,
-                  "the server's sandbox allows no DNS queries: set dns.resolvers and compatibility_level 2, or run posthouse doctor")
+                  "the server's sandbox allows no DNS queries: set dns.resolvers, or run posthouse doctor")
             : ph_resolver_new(&options, &resolver, &query->failure);
     result = result == PH_OK ? ph_dns_open(resolver, &query->dns, &query->failure) : result;
     if (result == PH_OK && admin->dns_watch != NULL) {

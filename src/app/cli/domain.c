@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `domain add`, whose output depends on the compatibility level. */
+/* `domain add`, which prints the DNS records to publish. */
 #include <sysexits.h>
 
 #include "app/cli/cli.h"
@@ -57,9 +57,7 @@ int ph_cli_domain_add(const struct ph_cli_call *call)
     if (code != EX_OK) {
         return code;
     }
-    if (config->root->compatibility_level < 2) {
-        code = ph_cli_operation(call);
-    } else if (add_and_print(call, config, &err) != PH_OK) {
+    if (add_and_print(call, config, &err) != PH_OK) {
         code = ph_cli_report(call, &err);
     }
     ph_config_free(&config);

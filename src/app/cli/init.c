@@ -237,20 +237,19 @@ static json_t *record_lines(const json_t *zone, const char *hostname)
 }
 
 static void tell(const struct ph_cli_call *call, const struct ph_init_plan *plan, bool is_new,
-                 const json_t *zone, struct ph_buf *steps)
+                 unsigned vault_days, const json_t *zone, struct ph_buf *steps)
 {
     if (ph_cli_has(call, PH_CLI_JSON)) {
         json_t *all = json_pack("{s:s, s:s, s:s, s:b, s:o, s:o}", "config", plan->config_path, "certificate",
                                 plan->certificate, "key", plan->key, "certificate_is_new", is_new ? 1 : 0,
                                 "records", record_lines(zone, plan->hostname), "next", lines_of(steps));
-        json_object_set_new(all, "vault_days", json_integer(PH_INIT_VAULT_DAYS));
+        json_object_set_new(all, "vault_days", json_integer(vault_days));
         json_dumpf(all, stdout, JSON_INDENT(2));
         fputc('\n', stdout);
         json_decref(all);
     } else {
         printf("Configuration written: %s\n", plan->config_path);
-        printf("The vault is on: deleted mail can be restored for %d days (vault.days).\n",
-               PH_INIT_VAULT_DAYS);
+        printf("The vault is on: deleted mail can be restored for %u days (vault.days).\n", vault_days);
         printf("%s %s\n\n",
                plan->acme != NULL ? "Certificates will be ordered from:"
                : is_new           ? "Self-signed certificate created:"
@@ -295,7 +294,7 @@ static int make_domain(const struct ph_cli_call *call, const struct ph_init_plan
         ph_buf_printf(&steps, "The first user was NOT added. Run: posthouse user add %s\n", plan->user);
     }
     json_t *zone = ph_zone_new(config, json_array_get(domains, 0), digest);
-    tell(call, plan, is_new, zone, &steps);
+    tell(call, plan, is_new, config->root->vault.days, zone, &steps);
     json_decref(zone);
     json_decref(domains);
     ph_buf_fini(&steps);

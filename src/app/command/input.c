@@ -211,10 +211,9 @@ enum ph_consent ph_input_consent(const struct ph_cli_call *call)
     return isatty(STDIN_FILENO) != 0 ? PH_CONSENT_ASK : PH_CONSENT_MISSING;
 }
 
-int ph_input_require_yes(const struct ph_cli_call *call, const struct ph_config *config, const char *what,
-                         struct ph_error *err)
+int ph_input_require_yes(const struct ph_cli_call *call, const char *what, struct ph_error *err)
 {
-    return config->root->compatibility_level >= 3 && ph_input_consent(call) == PH_CONSENT_MISSING
+    return ph_input_consent(call) == PH_CONSENT_MISSING
                ? ph_fail(err, PH_EDENIED,
                          "%s needs a terminal to ask for confirmation, or --yes; nothing was changed", what)
                : PH_OK;
@@ -225,11 +224,11 @@ bool ph_input_will_ask(const struct ph_cli_call *call)
     return is_destructive(call) && ph_input_consent(call) == PH_CONSENT_ASK;
 }
 
-int ph_input_confirm(const struct ph_cli_call *call, const struct ph_config *config, struct ph_error *err)
+int ph_input_confirm(const struct ph_cli_call *call, struct ph_error *err)
 {
     if (!ph_input_will_ask(call)) {
         return is_destructive(call) && !call->command->needs_no_terminal
-                   ? ph_input_require_yes(call, config, call->command->name, err)
+                   ? ph_input_require_yes(call, call->command->name, err)
                    : PH_OK;
     }
     fprintf(stderr, "%s", call->command->warning);

@@ -29,14 +29,12 @@ int ph_input_ask(const char *question, const char *fallback, struct ph_buf *line
 /* How a destructive command gets its confirmation. A dry run needs none. */
 enum ph_consent { PH_CONSENT_GIVEN, PH_CONSENT_ASK, PH_CONSENT_MISSING /* no --yes, and no terminal */ };
 enum ph_consent ph_input_consent(const struct ph_cli_call *call);
-/* From compatibility level 3, refuses the destructive action WHAT with PH_EDENIED if the consent is missing. */
-int ph_input_require_yes(const struct ph_cli_call *call, const struct ph_config *config, const char *what,
-                         struct ph_error *err) PH_MUST_USE;
+/* Refuses the destructive action WHAT with PH_EDENIED if the consent is missing. */
+int ph_input_require_yes(const struct ph_cli_call *call, const char *what, struct ph_error *err) PH_MUST_USE;
 /* Reports whether ph_input_confirm would ask. */
 bool ph_input_will_ask(const struct ph_cli_call *call);
 /* For a command with a warning: asks on a terminal, and otherwise applies ph_input_require_yes. PH_EDENIED: not confirmed. */
-int ph_input_confirm(const struct ph_cli_call *call, const struct ph_config *config,
-                     struct ph_error *err) PH_MUST_USE;
+int ph_input_confirm(const struct ph_cli_call *call, struct ph_error *err) PH_MUST_USE;
 /* Ends the line of a warning, and asks whether to continue. PH_EDENIED: no. */
 int ph_input_continue(struct ph_error *err) PH_MUST_USE;
 

@@ -172,21 +172,27 @@ static void need_both(struct ph_config_document *document, const char *name, con
     }
 }
 
-static bool says(struct ph_config_document *document, const char *section, const char *key, const char *text)
+bool ph_config_says(struct ph_config_document *document, const char *section, const char *key,
+                    const char *text)
 {
     int node = find_key(document, section, key);
     return node != 0 && ph_bytes_eq(ph_config_node_text(document, node), ph_bytes_str(text));
 }
 
+bool ph_config_sets(struct ph_config_document *document, const char *section, const char *key)
+{
+    return !is_empty(document, find_key(document, section, key));
+}
+
 static void check_content(struct ph_config_document *document)
 {
-    if (!says(document, "store", "content", "s3")) {
+    if (!ph_config_says(document, "store", "content", "s3")) {
         return;
     }
     need(document, "s3", "endpoint", "store.content: s3");
     need(document, "s3", "bucket", "store.content: s3");
     need(document, "s3", "key_file", "store.content: s3");
-    if (!says(document, "store", "engine", "cassandra")) {
+    if (!ph_config_says(document, "store", "engine", "cassandra")) {
         ph_config_document_problem(document, find_key(document, "store", "content"), "store.content",
                                    "expected database because store.engine is not cassandra, found s3");
     }
@@ -194,27 +200,27 @@ static void check_content(struct ph_config_document *document)
 
 static void check_cassandra(struct ph_config_document *document)
 {
-    if (says(document, "store", "engine", "cassandra")) {
+    if (ph_config_says(document, "store", "engine", "cassandra")) {
         need(document, "cassandra", "contact_points", "store.engine: cassandra");
         need(document, "cassandra", "local_datacenter", "store.engine: cassandra");
     }
     const int key_file = find_key(document, "store", "encryption_key_file");
-    if (says(document, "cassandra", "shared_with_james", "true") && !is_empty(document, key_file)) {
+    if (ph_config_says(document, "cassandra", "shared_with_james", "true") && !is_empty(document, key_file)) {
         ph_config_document_problem(document, key_file, "store.encryption_key_file",
                                    "expected none because cassandra.shared_with_james is true: James cannot "
                                    "read an encrypted keyspace");
     }
     int vault_days = find_key(document, "vault", "days");
-    if (says(document, "cassandra", "shared_with_james", "true") && !is_empty(document, vault_days) &&
-        !says(document, "vault", "days", "0")) {
+    if (ph_config_says(document, "cassandra", "shared_with_james", "true") &&
+        !is_empty(document, vault_days) && !ph_config_says(document, "vault", "days", "0")) {
         ph_config_document_problem(
             document, vault_days, "vault.days",
             "expected 0 because cassandra.shared_with_james is true: James's tasks fail on "
             "the vault's mailbox names");
     }
-    if (says(document, "cassandra", "shared_with_james", "true") &&
-        !says(document, "cassandra", "profile", "lwt") &&
-        !says(document, "cassandra", "profile", "lwt-free")) {
+    if (ph_config_says(document, "cassandra", "shared_with_james", "true") &&
+        !ph_config_says(document, "cassandra", "profile", "lwt") &&
+        !ph_config_says(document, "cassandra", "profile", "lwt-free")) {
         int profile = find_key(document, "cassandra", "profile");
         ph_config_document_problem(
             document, profile != 0 ? profile : find_key(document, "cassandra", "shared_with_james"),
@@ -222,10 +228,10 @@ static void check_cassandra(struct ph_config_document *document)
             "expected lwt or lwt-free because cassandra.shared_with_james is true: James "
             "needs UIDs that deferred does not assign at delivery");
     }
-    if (says(document, "pop3", "james_uidls", "true") &&
-        !(says(document, "store", "engine", "cassandra") &&
-          says(document, "cassandra", "shared_with_james", "true") &&
-          says(document, "cassandra", "profile", "lwt"))) {
+    if (ph_config_says(document, "pop3", "james_uidls", "true") &&
+        !(ph_config_says(document, "store", "engine", "cassandra") &&
+          ph_config_says(document, "cassandra", "shared_with_james", "true") &&
+          ph_config_says(document, "cassandra", "profile", "lwt"))) {
         ph_config_document_problem(document, find_key(document, "pop3", "james_uidls"), "pop3.james_uidls",
                                    "requires store.engine: cassandra, cassandra.shared_with_james: true and "
                                    "cassandra.profile: lwt");
@@ -244,7 +250,7 @@ static void check_history(struct ph_config_document *document)
         return;
     }
     need(document, "history", "token_file", "history.servers");
-    if (!says(document, "store", "engine", "cassandra")) {
+    if (!ph_config_says(document, "store", "engine", "cassandra")) {
         ph_config_document_problem(
             document, servers, "history.servers",
             "expected none because store.engine is not cassandra: no other server shares this store");
@@ -285,12 +291,12 @@ static void check_source(struct ph_config_document *document, const char *key, i
 static void check_dmarc_reports(struct ph_config_document *document)
 {
     const int sender = find_key(document, "dmarc_reports", "sender");
-    if (!is_empty(document, sender) && !says(document, "outbound", "mode", "direct") &&
-        !says(document, "outbound", "mode", "relay")) {
+    if (!is_empty(document, sender) && !ph_config_says(document, "outbound", "mode", "direct") &&
+        !ph_config_says(document, "outbound", "mode", "relay")) {
         ph_config_document_problem(document, sender, "dmarc_reports.sender",
                                    "requires outbound.mode: direct or relay");
     }
-    if (!is_empty(document, sender) && !says(document, "sender_auth", "dmarc", "true")) {
+    if (!is_empty(document, sender) && ph_config_says(document, "sender_auth", "dmarc", "false")) {
         ph_config_document_problem(document, sender, "dmarc_reports.sender",
                                    "requires sender_auth.dmarc: true");
     }
@@ -391,11 +397,11 @@ void ph_config_check_agreement(struct ph_config_document *document)
 {
     check_source(document, "source_ipv4", AF_INET);
     check_source(document, "source_ipv6", AF_INET6);
-    if (says(document, "outbound", "mode", "relay")) {
+    if (ph_config_says(document, "outbound", "mode", "relay")) {
         need(document, "outbound", "relay_host", "outbound.mode: relay");
     }
-    if (says(document, "smtp", "strict_senders", "true") &&
-        says(document, "smtp", "send_as_others", "true")) {
+    if (ph_config_says(document, "smtp", "strict_senders", "true") &&
+        ph_config_says(document, "smtp", "send_as_others", "true")) {
         ph_config_document_problem(document, find_key(document, "smtp", "send_as_others"),
                                    "smtp.send_as_others",
                                    "expected false because smtp.strict_senders is true");

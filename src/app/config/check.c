@@ -219,31 +219,8 @@ static void check_section(struct ph_config_document *document, const struct ph_c
     }
 }
 
-/* Reports a file that was written for a newer release. */
-static bool check_level_is_known(struct ph_config_document *document)
-{
-    if (ph_config_node(document, PH_CONFIG_ROOT_NODE)->type != YAML_MAPPING_NODE) {
-        return true;
-    }
-    int node = ph_config_node_get(document, PH_CONFIG_ROOT_NODE, "compatibility_level");
-    uint64_t level = 0;
-    if (node == 0 || ph_config_node(document, node)->type != YAML_SCALAR_NODE ||
-        !ph_bytes_to_u64(ph_config_node_text(document, node), &level) || level <= PH_CONFIG_LEVEL_NEWEST) {
-        return true;
-    }
-    ph_config_document_problem(document, node, "compatibility_level",
-                               "level %llu is newer than this version of Posthouse supports; "
-                               "upgrade Posthouse, or set a level from 0 to %d",
-                               (unsigned long long)level, PH_CONFIG_LEVEL_NEWEST);
-    return false;
-}
-
 void ph_config_check(struct ph_config_document *document)
 {
-    /* Errors about the newer release's keys would hide the cause. */
-    if (!check_level_is_known(document)) {
-        return;
-    }
     check_section(document, ph_config_table, PH_CONFIG_ROOT_NODE, "");
     if (document->problem_count == 0) {
         ph_config_check_agreement(document);
@@ -252,64 +229,29 @@ void ph_config_check(struct ph_config_document *document)
 
 /* ---- Completing ---- */
 
-/* Defaults that differ from those of level 0, in ascending order of level. */
-static const struct {
-    unsigned level;
-    const char *key; /* the name must be unique among all sections */
-    const char *fallback;
-    const char *unless; /* a later key of the same section whose presence keeps the old default; NULL: none */
-} later_defaults[] = {
-    {1, "failing_users_per_address", "5"},
-    {1, "unauthenticated_per_address", "500", "connections_per_address"},
-    {1, "connections_per_user", "200", "connections_per_address"},
-    {1, "connections_per_address", "0"},
-    {1, "upload_status", "200"},
-    {1, "serve_page", "true"},
-    {1, "notifications", "true"},
-    {2, "deadline_days", "30"},
-    {2, "quarantine_holds", "true"},
-    {3, "add_users_unclaimed", "false"},
-    {3, "directories", ""},
-    {3, "connect_ports", ""},
-    {3, "front_process", "true"},
-    {3, "client_cbc_suites", "false"},
-    {3, "cache_until_changed", "true"},
-    {3, "mail_to", "postmaster"},
-    {3, "mail_customers", "true"},
-    {3, "quota_percent", "300"},
-    {3, "owner_bytes", "2147483648"},
-    {4, "known_recipients", "1000", "recipients"},
-    {4, "known_may_idle", "true", "useless_commands"},
-    {4, "known_newline_repair", "true", "bare_newline"},
-    {4, "check_identity", "true"},
-};
-
-static const char *fallback_at_level(struct ph_config_document *document, const struct ph_config_key *key,
-                                     int section)
+/* Returns the default of KEY. A few follow from another key, because no other value would work. */
+static const char *fallback_of(struct ph_config_document *document, const struct ph_config_section *section,
+                               const struct ph_config_key *key)
 {
-    const char *fallback = key->fallback;
-    int node = ph_config_node_get(document, PH_CONFIG_ROOT_NODE, "compatibility_level");
-    uint64_t level = 0;
-    if (node == 0 || !ph_bytes_to_u64(ph_config_node_text(document, node), &level)) {
-        return fallback;
+    const bool is_shared = ph_config_says(document, "cassandra", "shared_with_james", "true");
+    if (is_shared && strcmp(section->name, "vault") == 0 && strcmp(key->name, "days") == 0) {
+        return "0";
     }
-    for (size_t i = 0; i < sizeof later_defaults / sizeof later_defaults[0]; i++) {
-        if (later_defaults[i].level <= level && strcmp(later_defaults[i].key, key->name) == 0 &&
-            (later_defaults[i].unless == NULL ||
-             ph_config_node_get(document, section, later_defaults[i].unless) == 0)) {
-            fallback = later_defaults[i].fallback;
-        }
+    if (is_shared && strcmp(section->name, "mailboxes") == 0 && strcmp(key->name, "separator") == 0) {
+        return ".";
     }
-    return fallback;
+    return strcmp(key->name, "page_bytes") == 0 && ph_config_sets(document, "store", "encryption_key_file")
+               ? "4096"
+               : key->fallback;
 }
 
-/* Adds a node with the default of KEY. Every default is chosen here, so this is where one may depend on
- * compatibility_level (see PH_CONFIG_LEVEL_NEWEST). That key is the first of the table and is completed first. */
-static int default_of(struct ph_config_document *document, const struct ph_config_key *key, int section)
+/* Adds a node with the default of KEY. */
+static int default_of(struct ph_config_document *document, const struct ph_config_section *section,
+                      const struct ph_config_key *key)
 {
     if (key->type == PH_CONFIG_TYPE_TEXTS) {
         int list = ph_config_node_add_sequence(document);
-        struct ph_bytes rest = ph_bytes_str(fallback_at_level(document, key, section));
+        struct ph_bytes rest = ph_bytes_str(fallback_of(document, section, key));
         for (struct ph_bytes word = ph_bytes_next_word(&rest); word.len > 0;
              word = ph_bytes_next_word(&rest)) {
             ph_config_node_push(document, list, ph_config_node_add_text(document, word));
@@ -325,7 +267,7 @@ static int default_of(struct ph_config_document *document, const struct ph_confi
         }
         return ph_config_node_add_text(document, ph_bytes_str(name));
     }
-    return ph_config_node_add_text(document, ph_bytes_str(fallback_at_level(document, key, section)));
+    return ph_config_node_add_text(document, ph_bytes_str(fallback_of(document, section, key)));
 }
 
 /* Adds a node with the number in NODE, converted to the unit of KEY. An anchor may share NODE with a key of another unit. */
@@ -347,7 +289,7 @@ static void complete_section(struct ph_config_document *document, const struct p
         int value = ph_config_node_get(document, node, key->name);
         if (key->inner == NULL) {
             if (value == 0) {
-                value = default_of(document, key, node);
+                value = default_of(document, section, key);
                 ph_config_node_put(document, node, key->name, value);
             } else if (key->type == PH_CONFIG_TYPE_NUMBER) {
                 ph_config_node_put(document, node, key->name, plain_number(document, key, value));

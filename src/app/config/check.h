@@ -11,6 +11,11 @@ void ph_config_check(struct ph_config_document *document);
 /* Its part for what several keys must agree on; each is right by itself. */
 void ph_config_check_agreement(struct ph_config_document *document);
 
+/* Report whether KEY of the top-level SECTION is written as TEXT, and whether it is written with any value that is not empty. */
+bool ph_config_says(struct ph_config_document *document, const char *section, const char *key,
+                    const char *text);
+bool ph_config_sets(struct ph_config_document *document, const char *section, const char *key);
+
 /* Puts in what the document, which has no problems, leaves out, so that it says everything. */
 void ph_config_complete(struct ph_config_document *document);
 

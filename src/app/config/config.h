@@ -11,15 +11,6 @@
 
 #include "base/buf.h"
 
-/*
- * The newest compatibility_level. A released level keeps its defaults permanently; config.def holds those of level 0.
- *
- * To change a default: raise this number if its level is released, select the new default by the document's level in
- * default_of (config_check.c), and list it in docs/templates/configuration.md. All other code reads the key, never the
- * level, so that an administrator can set either behavior at any level.
- */
-enum { PH_CONFIG_LEVEL_NEWEST = 4 };
-
 #define PH_CLI_DEFAULT_CONFIG "/etc/posthouse/posthouse.yaml"
 
 #define PH_CONFIG_CHOICES_log_format(X) X(PH_CONFIG_LOG_KV, "kv") X(PH_CONFIG_LOG_JSON, "json")

@@ -33,7 +33,7 @@ int ph_config_tls_profile(const struct ph_config_tls *tls, struct ph_tls_profile
         .prefix = "tls.",
         .lacks_tls12 = tls->min_version == PH_CONFIG_TLS_1_3,
         .lacks_tls13 = tls->max_version == PH_CONFIG_TLS_1_2,
-        .lacks_client_cbc = !tls->client_cbc_suites,
+        .lacks_client_cbc = true,
         .suites = tls->cipher_suites,
         .suite_count = tls->cipher_suites_count,
         .curves = tls->curves,

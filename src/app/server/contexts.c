@@ -76,9 +76,9 @@ static void fill_smtp_limits(struct ph_smtp_limits limits[PH_SMTP_COLUMNS], cons
     struct ph_smtp_limits *known = &limits[PH_SMTP_KNOWN];
     known->recipients_max =
         root->limits.known_recipients > 0 ? root->limits.known_recipients : known->recipients_max;
-    known->useless_max = root->smtp.known_may_idle ? UINT_MAX : known->useless_max;
-    known->bare_newline = root->smtp.known_newline_repair ? PH_SMTP_BARE_NEWLINE_REPAIR : known->bare_newline;
-    known->may_idle = root->smtp.known_may_idle;
+    known->useless_max = UINT_MAX;
+    known->bare_newline = PH_SMTP_BARE_NEWLINE_REPAIR;
+    known->may_idle = true;
     known->may_try_recipients = true;
 }
 
@@ -120,7 +120,6 @@ void ph_server_fill_contexts(struct ph_server *server)
         .keepalive_ms = root->imap.keepalive_seconds * 1000U,
         .hidden_capabilities = root->imap.hidden_capabilities,
         .hidden_capability_count = root->imap.hidden_capabilities_count,
-        .refuses_respelling = root->compatibility_level >= 4,
     };
     server->managesieve = (struct ph_managesieve_context){
         .mailboxes = server->layers.mailboxes,
@@ -185,7 +184,6 @@ void ph_server_fill_contexts(struct ph_server *server)
         .push_contact = root->jmap.push_contact,
         .websocket_origins = root->jmap.websocket_origins,
         .websocket_origin_count = root->jmap.websocket_origins_count,
-        .upload_status = root->jmap.upload_status,
         .recipients_max = server->smtp.limits[PH_SMTP_KNOWN].recipients_max,
         .subaddress_separator = root->smtp.subaddress_separator[0],
     };

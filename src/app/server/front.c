@@ -231,7 +231,7 @@ static int fork_starter(struct ph_server_front *front, struct launch *launch, st
     int pair[2];
     const int program_fd = open("/proc/self/exe", O_PATH | O_CLOEXEC);
     if (program_fd < 0) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "sandbox.front_process needs /proc/self/exe");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "the front process needs /proc/self/exe");
     }
     pid_t pid = -1;
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == 0) {
@@ -256,7 +256,7 @@ static int fork_starter(struct ph_server_front *front, struct launch *launch, st
 
 bool ph_server_has_front(const struct ph_config_root *root)
 {
-    for (unsigned i = 0; root->sandbox.front_process && i < root->listeners_count; i++) {
+    for (unsigned i = 0; i < root->listeners_count; i++) {
         const enum ph_config_protocol protocol = root->listeners[i].protocol;
         if (protocol != PH_CONFIG_PROTOCOL_ADMIN && protocol != PH_CONFIG_PROTOCOL_JMAP &&
             protocol != PH_CONFIG_PROTOCOL_HTTP) {

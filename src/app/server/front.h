@@ -20,7 +20,7 @@ struct ph_server_front {
     int starter_fd;
 };
 
-/* Does nothing unless CONFIG asks for a front. Call it before the first thread, and before the privileges are lowered. Close FRONT also
+/* Does nothing if CONFIG has only HTTP listeners. Call it before the first thread, and before the privileges are lowered. Close FRONT also
  * after a failure. */
 int ph_server_front_open(struct ph_server_front *front, const struct ph_config *config,
                          const struct ph_privileges *privileges, const struct ph_log *log,

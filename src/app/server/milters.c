@@ -51,7 +51,6 @@ static int set_milter(struct ph_server_milters *milters, const struct ph_config_
         .resolver = milters->resolver,
         .hostname = running->hostname,
         .default_action = actions[config->default_action],
-        .quarantine_holds = config->quarantine_holds,
         .is_spam_filter = address.endpoint.port == RSPAMD_MILTER_PORT ||
                           strstr(address.path, "rspamd") != NULL ||
                           strstr(address.endpoint.host, "rspamd") != NULL,

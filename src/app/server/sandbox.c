@@ -282,8 +282,7 @@ bool ph_sandbox_may_connect(const struct ph_config *config)
            ph_server_milters_connect(config->root) || sends_mail(config) ||
            config->root->oidc.issuer[0] != '\0' || ph_config_checks_senders(config->root) ||
            ph_config_has_client_ocsp(config->root) || config->root->jmap.push != PH_CONFIG_PUSH_OFF ||
-           config->root->mirror.primary[0] != '\0' ||
-           (config->root->dns.resolvers_count > 0 && config->root->compatibility_level >= 2);
+           config->root->mirror.primary[0] != '\0' || config->root->dns.resolvers_count > 0;
 }
 
 bool ph_sandbox_blocks_network(const struct ph_config *config)

@@ -35,7 +35,7 @@ void ph_store_watch_prepare(struct ph_server *server)
         ph_store_record_forget(config_path,
                                server->root.data_dir); /* a promotion makes the mirror's store the site's */
     } else if (server->standby.mode == PH_MODE_SERVE && is_sqlite(server) &&
-               server->root.store.check_identity &&
+
                ph_store_record_open(config_path, owner, &server->store_watch.record, &err) != PH_OK) {
         report_record(server, &err);
     }

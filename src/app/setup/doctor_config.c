@@ -182,12 +182,6 @@ static void report_route(void *ctx, const char *problem, const char *remedy)
 void ph_doctor_config(struct ph_doctor *doctor)
 {
     root_t *root = doctor->config->root;
-    if (root->compatibility_level < PH_CONFIG_LEVEL_NEWEST) {
-        ph_doctor_note(doctor,
-                       "compatibility_level is %u, so the defaults of an earlier release apply; review "
-                       "the levels in docs/reference/configuration.md, then set compatibility_level: %d",
-                       root->compatibility_level, PH_CONFIG_LEVEL_NEWEST);
-    }
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         if (settings[i].is_so(root)) {
             ph_doctor_wrong(doctor, settings[i].why, settings[i].remedy, "%s", settings[i].what);

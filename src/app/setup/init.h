@@ -18,8 +18,6 @@
 /* Whom the Debian package makes, and the unit runs as. */
 #define PH_INIT_SERVER_USER "posthouse"
 
-enum { PH_INIT_VAULT_DAYS = 30 };
-
 /* X(NAME, "name in --ports", "protocol", "tls", port) */
 #define PH_INIT_SERVICES(X)                                        \
     X(SMTP, "smtp", "smtp", "starttls", 25)                        \

@@ -20,8 +20,7 @@ static void put_sending(const struct ph_init_plan *plan, struct ph_buf *text)
     ph_buf_str(text,
                "\n# direct delivers to each recipient's MX, and needs outgoing port 25. The others are relay "
                "and off.\noutbound:\n  mode: direct\n\n"
-               "smtp:\n  # Users may put only their own addresses in the From header.\n"
-               "  check_from_header: true\n"
+               "smtp:\n"
                "  # Receives mail for postmaster@ in every domain that has no such address.\n");
     if (plan->user[0] != '\0' && strpbrk(plan->user, "\"\\") == NULL &&
         ph_config_kind_has(PH_CONFIG_KIND_MAILBOX, ph_bytes_str(plan->user))) {
@@ -29,18 +28,6 @@ static void put_sending(const struct ph_init_plan *plan, struct ph_buf *text)
     } else {
         ph_buf_str(text, "  # postmaster: alice@example.org\n");
     }
-}
-
-static void put_sender_checks(struct ph_buf *text)
-{
-    ph_buf_str(
-        text,
-        "\n# Checks of incoming mail (docs/tasks/filtering.md). An action is mark, junk, defer or reject.\n"
-        "sender_auth:\n  spf: true\n  dkim: true\n  dmarc: true\n"
-        "  spf_fail: mark\n  dmarc_quarantine: junk\n  dmarc_reject: junk\n"
-        "  # Mail from these clients is not checked. Add gateways and backup MX hosts.\n"
-        "  trusted_networks: [127.0.0.0/8, \"::1\"]\n"
-        "  # blocklists: [bl.example.org]\n");
 }
 
 static void put_certificates(const struct ph_init_plan *plan, struct ph_buf *text)
@@ -68,10 +55,6 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
     ph_buf_str(text, "# Posthouse configuration, written by `posthouse init`. posthouse.yaml(5) lists "
                      "all keys.\n"
                      "# After a change, run `posthouse check-config`, then restart or reload.\n\n");
-    ph_buf_printf(text,
-                  "# Selects the defaults of all other keys. An upgrade never raises it.\n"
-                  "compatibility_level: %d\n\n",
-                  PH_CONFIG_LEVEL_NEWEST);
     ph_buf_printf(text, "hostname: %s\ndata_dir: \"%s\"\n", plan->hostname, plan->data_dir);
     if (plan->has_owner) {
         ph_buf_str(
@@ -79,26 +62,12 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
             "# System user that the server switches to when started as root.\nuser: " PH_INIT_SERVER_USER
             "\n");
     }
-    ph_buf_str(
-        text,
-        "\nmailboxes:\n"
-        "  # Hierarchy separator. It is recorded when the store is created; an existing store keeps its own.\n"
-        "  separator: \"/\"\n"
-        "  # Created and subscribed at each account's first IMAP or JMAP login.\n"
-        "  defaults: [Drafts, Sent, Junk, Trash, Archive]\n");
     if (plan->encryption_key_file != NULL) {
         ph_buf_printf(text,
                       "\nstore:\n  # No backup contains this key (docs/tasks/encryption.md).\n"
-                      "  encryption_key_file: \"%s\"\n"
-                      "  # Encrypted rows need larger pages. An existing store keeps its own size.\n"
-                      "  page_bytes: 4096\n",
+                      "  encryption_key_file: \"%s\"\n",
                       plan->encryption_key_file);
     }
-    ph_buf_printf(
-        text,
-        "\n# Deleted mail can be restored for this long (posthouse deleted restore). 0 keeps none.\n"
-        "vault:\n  days: %d\n",
-        PH_INIT_VAULT_DAYS);
     ph_buf_str(text, "\nlisteners:\n");
     for (unsigned i = 0; i < PH_INIT_SERVICE_COUNT; i++) {
         if (i == PH_INIT_HTTPS && plan->ports[i] != PH_INIT_NO_PORT) {
@@ -116,7 +85,6 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
                      "  # - {protocol: lmtp, address: \"unix:/run/posthouse/lmtp.sock\", tls: none, "
                      "mode: \"0660\"}\n");
     put_certificates(plan, text);
-    put_sender_checks(text);
     put_sending(plan, text);
 }
 

@@ -44,8 +44,6 @@
 #include "mailbox/deleter/deleter.h"
 #include "mailbox/notify/notifier.h"
 #include "mailbox/tree/defaults.h"
-#include "mailbox/tree/subscriptions.h"
-#include "mailbox/tree/uses.h"
 #include "mailbox/user/move.h"
 #include "mailbox/user/scripts.h"
 #include "migrate/store/migration.h"
@@ -247,7 +245,6 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
         .pbkdf2_iterations = config->pbkdf2_iterations,
         .default_domain = config->default_domain,
         .is_shared_with_james = is_cassandra(layers) && layers->config->root->cassandra.shared_with_james,
-        .logs_in_after_rename = layers->config->root->compatibility_level >= 4,
         .can_send = layers->config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF,
     };
     int result = ph_accounts_new(&accounts, &layers->accounts, err);
@@ -276,7 +273,6 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
         .hash_queue_max = config->hash_queue,
         .cache_seconds = config->cache_seconds,
         .cache_entries_max = config->cache_entries,
-        .caches_until_changed = config->cache_until_changed,
         .failures_before_delay = config->failures_before_delay,
         .failure_delay_ms_max = config->failure_delay_ms,
         .failures_max = config->failures,
@@ -395,10 +391,6 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
     if (result == PH_OK) {
         ph_mailboxes_set_accounts(layers->mailboxes, layers->accounts);
     }
-    if (result == PH_OK && layers->config->root->compatibility_level >= 4) {
-        ph_uses_infer_from_all_names(layers->mailboxes);
-        ph_subscriptions_include_granted(layers->mailboxes);
-    }
     if (result == PH_OK) {
         result = start_notifier(layers, err);
     }
@@ -487,8 +479,7 @@ struct ph_catalogs_options ph_layers_texts(const struct ph_config_root *root)
 static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
 {
     const struct ph_config_root *root = layers->config->root;
-    layers->signer =
-        ph_signer_new(layers->db, root->compatibility_level >= 4 ? layers->accounts : NULL, &ph_clock_system);
+    layers->signer = ph_signer_new(layers->db, layers->accounts, &ph_clock_system);
     const struct ph_deliveries_options options = {
         .mailboxes = layers->mailboxes,
         .blobs = layers->blobs,

@@ -33,8 +33,6 @@ struct ph_admin ph_layers_admin(const struct ph_layers *layers)
         .engine = ph_layers_engine(layers->config),
         .data_dir = layers->config->root->data_dir,
         .version = PH_VERSION,
-        .compatibility_level = layers->config->root->compatibility_level,
-        .adds_unclaimed_users = layers->config->root->cluster.add_users_unclaimed,
         .postmaster = layers->config->root->smtp.postmaster,
         .password_min_length = layers->config->root->auth.password_min_length,
         .subaddress_separator = layers->config->root->smtp.subaddress_separator[0],

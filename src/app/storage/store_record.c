@@ -117,8 +117,8 @@ static int read_content(const struct ph_store_record *record, struct content *ou
 
 struct ph_store_record *ph_store_record_find(const struct ph_config *config)
 {
-    if (!config->root->store.check_identity || config->root->store.engine != PH_CONFIG_ENGINE_SQLITE ||
-        config->is_side_store || config->file == NULL) {
+    if (config->root->store.engine != PH_CONFIG_ENGINE_SQLITE || config->is_side_store ||
+        config->file == NULL) {
         return NULL;
     }
     PH_LOCAL_HEAP char *path = choose_path(config->file);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The file in which a site records the identity and the age of its SQLite store (store.check_identity). It is outside data_dir, so
+ * The file in which a site records the identity and the age of its SQLite store. It is outside data_dir, so
  * that it remains when the volume is not mounted. An empty or missing file admits any store.
  *
  * Threads: one at a time. Blocking: yes.

@@ -291,14 +291,6 @@ void ph_delivery_quarantine(struct ph_delivery *delivery, const char *reason)
     delivery->verdict.holds_all = true;
 }
 
-void ph_delivery_hold_outgoing(struct ph_delivery *delivery, const char *reason)
-{
-    ph_delivery_set_spam(delivery, &(struct ph_spam_verdict){.is_tested = true, .is_spam = true});
-    if (!delivery->verdict.holds_all) {
-        delivery->verdict.quarantine = ph_arena_strdup(&delivery->arena, ph_bytes_str(reason));
-    }
-}
-
 const struct ph_spam_verdict *ph_delivery_spam(const struct ph_delivery *delivery)
 {
     return &delivery->verdict.spam;

@@ -75,8 +75,6 @@ struct ph_spam_verdict {
 void ph_delivery_set_spam(struct ph_delivery *delivery, const struct ph_spam_verdict *verdict);
 /* Holds the message in the queue for all recipients, until an administrator releases it. */
 void ph_delivery_quarantine(struct ph_delivery *delivery, const char *reason);
-/* Treats the message as spam for local recipients, and quarantines only the copy for outside recipients. */
-void ph_delivery_hold_outgoing(struct ph_delivery *delivery, const char *reason);
 /* From ph_delivery_submit on, it includes what the configured spam header says. */
 const struct ph_spam_verdict *ph_delivery_spam(const struct ph_delivery *delivery);
 

@@ -178,11 +178,7 @@ static void quarantine(const struct ph_milter_session *session, struct ph_smtp_f
 {
     const char *reason =
         session->quarantine_reason != NULL ? session->quarantine_reason : "the milter failed";
-    if (session->quarantine_reason != NULL || session->config->quarantine_holds) {
-        ph_delivery_quarantine(call->delivery, reason);
-    } else {
-        ph_delivery_hold_outgoing(call->delivery, reason);
-    }
+    ph_delivery_quarantine(call->delivery, reason);
     struct ph_log_line line;
     ph_filter_log_begin(call->client, &line, PH_LOG_INFO, "quarantined");
     ph_log_str(&line, "milter", session->config->filter.name);

@@ -23,9 +23,8 @@ struct ph_smtp_milter {
     struct ph_resolver *resolver; /* for the client's host name; may be NULL */
     const char *hostname;
     enum ph_milter_action default_action;
-    bool quarantine_holds; /* PH_MILTER_ACTION_QUARANTINE holds the local copies too */
-    unsigned entries;      /* a bit for each enum ph_entry whose mail it sees */
-    bool is_spam_filter;   /* a message that it passes without a header counts as tested */
+    unsigned entries;    /* a bit for each enum ph_entry whose mail it sees */
+    bool is_spam_filter; /* a message that it passes without a header counts as tested */
 };
 
 /* NAME is copied. MILTER must outlive the chains that have opened it. */

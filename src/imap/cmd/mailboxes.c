@@ -38,8 +38,7 @@ static bool would_be_lost(struct ph_conn *conn, struct ph_imap_session *session,
 {
     struct ph_mailbox mailbox;
     struct ph_error ignored;
-    return ph_imap_context_of(conn)->refuses_respelling &&
-           !ph_imap_is_enabled(session, PH_IMAP_ENABLED_REV2) &&
+    return !ph_imap_is_enabled(session, PH_IMAP_ENABLED_REV2) &&
            !ph_bytes_eq(ph_imap_resolve(conn, session, name), ph_imap_canonical(session, name)) &&
            ph_imap_open(conn, session, name, &session->arena, &mailbox, &ignored) == PH_ENOTFOUND;
 }

@@ -239,7 +239,7 @@ void ph_jmap_upload(struct ph_jmap_request *request, const struct ph_http_reques
     int result = ph_jmap_keep_blob(&call, http->content, blob);
     if (result == PH_OK) {
         ph_jmap_put_json(
-            response, request->jmap->upload_status,
+            response, 200 /* some clients, such as aerc, refuse 201 */,
             json_pack("{s:s, s:s, s:o, s:I}", "accountId", request->account, "blobId", blob, "type",
                       ph_jmap_text(ph_bytes_str(type == NULL ? "application/octet-stream" : type)), "size",
                       (json_int_t)http->content->size));

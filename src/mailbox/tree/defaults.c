@@ -197,10 +197,8 @@ int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_bytes user
     if (index == count) {
         return PH_OK;
     }
-    struct account account = {.defaults = mailboxes->defaults,
-                              .user = user,
-                              .is_applied = ph_zalloc(count * sizeof(bool)),
-                              .uses = ph_uses_empty(mailboxes)};
+    struct account account = {
+        .defaults = mailboxes->defaults, .user = user, .is_applied = ph_zalloc(count * sizeof(bool))};
     ph_arena_init(&account.arena, 0);
     int result =
         ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_entry, &account, err);
@@ -335,10 +333,7 @@ static int apply_missing(struct account *account, struct ph_error *err)
 static int attempt(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
 {
     const size_t count = mailboxes->defaults->count;
-    struct account account = {.mailboxes = mailboxes,
-                              .defaults = mailboxes->defaults,
-                              .user = user,
-                              .uses = ph_uses_empty(mailboxes)};
+    struct account account = {.mailboxes = mailboxes, .defaults = mailboxes->defaults, .user = user};
     ph_arena_init(&account.arena, 0);
     account.is_applied = ph_zalloc(count * sizeof *account.is_applied);
     int result =

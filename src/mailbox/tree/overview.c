@@ -119,7 +119,7 @@ static int read_once(struct ph_mailboxes *mailboxes, const struct ph_access *acc
     struct ph_db_read reads[READS + PH_CATALOG_READS + PH_SHARES_READS] = {
         [SUBSCRIPTIONS] = {PH_STMT_SUBSCRIPTION_LIST, 1, of_user},
     };
-    *out_uses = ph_uses_empty(mailboxes);
+    *out_uses = (struct ph_uses){0};
     if (access->user.len == 0) {
         return ph_fail(err, PH_EINVALID, "a mailbox must have an owner");
     }

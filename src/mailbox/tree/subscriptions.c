@@ -98,28 +98,13 @@ static int check_automatic(struct ph_mailboxes *mailboxes, struct ph_bytes user,
          ph_deputation_find(ph_deputations_of(mailboxes->accounts, user, &arena), mailbox->user) != NULL)) {
         return PH_OK;
     }
-    return mailboxes->subscribes_granted ? find_marker(mailboxes, granted, mailbox->user, &mailbox->id, err)
-                                         : PH_ENOTFOUND;
-}
-
-static bool may_have_automatic(struct ph_mailboxes *mailboxes)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    return mailboxes->subscribes_granted ||
-           (states != NULL && (ph_account_state_is_used(states, PH_ACCOUNT_SHARED) ||
-                               ph_account_state_is_used(states, PH_RULE_DEPUTY)));
-}
-
-void ph_subscriptions_include_granted(struct ph_mailboxes *mailboxes)
-{
-    mailboxes->subscribes_granted = true;
+    return find_marker(mailboxes, granted, mailbox->user, &mailbox->id, err);
 }
 
 int ph_subscription_grant(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           const struct ph_mailbox *mailbox, bool is_shared, struct ph_error *err)
 {
-    if (!mailboxes->subscribes_granted || !access->is_administrator ||
-        ph_acl_is_shared_account(mailboxes, mailbox->user)) {
+    if (!access->is_administrator || ph_acl_is_shared_account(mailboxes, mailbox->user)) {
         return PH_OK;
     }
     if (!is_shared) {
@@ -140,7 +125,7 @@ static int set_automatic(struct ph_mailboxes *mailboxes, struct ph_plan *plan, s
     struct ph_bytes owner;
     struct ph_shares *shares;
     ph_other_users_parse(user, name, plan->arena, &owner, &name);
-    if (ph_bytes_eq(owner, user) || !may_have_automatic(mailboxes)) {
+    if (ph_bytes_eq(owner, user)) {
         return PH_ENOTFOUND;
     }
     int result = ph_shares_get(mailboxes, user, &shares, err);
@@ -263,7 +248,7 @@ int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access 
     result = result == PH_OK
                  ? ph_store_subscription_list(ph_mailboxes_db(mailboxes), user, take_row, &reader, err)
                  : result;
-    if (result == PH_OK && !access->is_administrator && may_have_automatic(mailboxes)) {
+    if (result == PH_OK && !access->is_administrator) {
         PH_LOCAL_ARENA(arena);
         struct automatic automatic = {mailboxes,
                                       &reader,

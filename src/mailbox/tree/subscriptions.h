@@ -20,8 +20,6 @@ int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access 
                          int (*each)(struct ph_bytes name, void *ctx), void *ctx,
                          struct ph_error *err) PH_MUST_USE;
 
-/* Makes what an administrator grants or creates start subscribed. Call it before MAILBOXES is shared. */
-void ph_subscriptions_include_granted(struct ph_mailboxes *mailboxes);
 /* Records that ACCESS gave the mailbox to its owner, or with IS_SHARED to others, and decides whether that subscribes them. */
 int ph_subscription_grant(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           const struct ph_mailbox *mailbox, bool is_shared, struct ph_error *err) PH_MUST_USE;

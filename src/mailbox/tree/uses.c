@@ -32,30 +32,21 @@ static const struct {
 static const struct {
     const char *name;
     unsigned use;
-    bool is_basic; /* counts without ph_uses_infer_from_all_names too */
 } names_known[PH_USE_NAMES] = {
-    {"Archive", PH_USE_ARCHIVE, true},
-    {"Archives", PH_USE_ARCHIVE, false},
-    {"Drafts", PH_USE_DRAFTS, true},
-    {"Junk", PH_USE_JUNK, true},
-    {"Spam", PH_USE_JUNK, true},
-    {"Junk Email", PH_USE_JUNK, false},
-    {"Junk E-mail", PH_USE_JUNK, false},
-    {"Sent", PH_USE_SENT, true},
-    {"Sent Items", PH_USE_SENT, false},
-    {"Sent Mail", PH_USE_SENT, false},
-    {"Sent Messages", PH_USE_SENT, false},
-    {"Trash", PH_USE_TRASH, true},
-    {"Deleted Items", PH_USE_TRASH, false},
-    {"Deleted Messages", PH_USE_TRASH, false},
+    {"Archive", PH_USE_ARCHIVE},     {"Archives", PH_USE_ARCHIVE},
+    {"Drafts", PH_USE_DRAFTS},       {"Junk", PH_USE_JUNK},
+    {"Spam", PH_USE_JUNK},           {"Junk Email", PH_USE_JUNK},
+    {"Junk E-mail", PH_USE_JUNK},    {"Sent", PH_USE_SENT},
+    {"Sent Items", PH_USE_SENT},     {"Sent Mail", PH_USE_SENT},
+    {"Sent Messages", PH_USE_SENT},  {"Trash", PH_USE_TRASH},
+    {"Deleted Items", PH_USE_TRASH}, {"Deleted Messages", PH_USE_TRASH},
 };
 
-/* Returns the index of NAME among the names that count, or PH_USE_NAMES. */
-static unsigned find_name(struct ph_bytes name, bool infers_all)
+/* Returns the index of NAME among the known names, or PH_USE_NAMES. */
+static unsigned find_name(struct ph_bytes name)
 {
     unsigned i = 0;
-    while (i < PH_USE_NAMES && !((infers_all || names_known[i].is_basic) &&
-                                 ph_bytes_eq(name, ph_bytes_str(names_known[i].name)))) {
+    while (i < PH_USE_NAMES && !ph_bytes_eq(name, ph_bytes_str(names_known[i].name))) {
         i++;
     }
     return i;
@@ -72,16 +63,6 @@ unsigned ph_use_of_name(struct ph_bytes name)
         }
     }
     return ph_use_find(name) & PH_USE_IMPORTANT;
-}
-
-void ph_uses_infer_from_all_names(struct ph_mailboxes *mailboxes)
-{
-    mailboxes->infers_all_uses = true;
-}
-
-struct ph_uses ph_uses_empty(const struct ph_mailboxes *mailboxes)
-{
-    return (struct ph_uses){.infers_all = mailboxes->infers_all_uses};
 }
 
 const char *ph_use_name(unsigned use)
@@ -137,7 +118,7 @@ static int take_given(const struct ph_record_entry *entry, void *ctx)
 static int read_given(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_uses *out_uses,
                       struct ph_error *err)
 {
-    *out_uses = ph_uses_empty(mailboxes);
+    *out_uses = (struct ph_uses){0};
     return ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_given, out_uses, err);
 }
 
@@ -152,7 +133,7 @@ void ph_uses_see(struct ph_uses *uses, const struct ph_mailbox *mailbox)
     for (unsigned i = 0; i < PH_USE_COUNT; i++) {
         uses->given[i].exists |= uses->given[i].is_given && ph_uuid_eq(&uses->given[i].id, &mailbox->id);
     }
-    const unsigned at = find_name(mailbox->name, uses->infers_all);
+    const unsigned at = find_name(mailbox->name);
     if (at < PH_USE_NAMES) {
         uses->named[at].exists = true;
         uses->named[at].id = mailbox->id;
@@ -300,11 +281,10 @@ void ph_uses_put(struct ph_bytes user, unsigned use, const struct ph_uuid *mailb
 /* ---- Uses that change with another mailbox's name ---- */
 
 /* Returns whether a mailbox with this name takes a use from one with another name. */
-static bool has_precedence(const struct ph_mailboxes *mailboxes, struct ph_bytes name)
+static bool has_precedence(struct ph_bytes name)
 {
-    const unsigned next = find_name(name, mailboxes->infers_all_uses) + 1;
-    return next < PH_USE_NAMES && names_known[next].use == names_known[next - 1].use &&
-           (mailboxes->infers_all_uses || names_known[next].is_basic);
+    const unsigned next = find_name(name) + 1;
+    return next < PH_USE_NAMES && names_known[next].use == names_known[next - 1].use;
 }
 
 struct change {
@@ -348,7 +328,7 @@ static int note_others(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
 int ph_note_name_change(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *mailbox,
                         struct ph_bytes from, struct ph_bytes to, struct ph_plan *plan, struct ph_error *err)
 {
-    if (!has_precedence(mailboxes, from) && !has_precedence(mailboxes, to)) {
+    if (!has_precedence(from) && !has_precedence(to)) {
         return PH_OK;
     }
     struct change change = {.mailbox = mailbox};
@@ -408,9 +388,9 @@ int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailb
     struct ph_uses uses;
     int result = read_given(mailboxes, row->user, &uses, err);
     struct change change = {&row->id, uses, uses};
-    bool frees_a_use = has_precedence(mailboxes, row->name);
+    bool frees_a_use = has_precedence(row->name);
     /* A use that was cleared on a mailbox with this name is inferred again, should the name come back. */
-    const unsigned at = find_name(row->name, uses.infers_all);
+    const unsigned at = find_name(row->name);
     const unsigned by_name = at < PH_USE_NAMES ? names_known[at].use : 0;
     for (unsigned i = 0; result == PH_OK && i < PH_USE_COUNT; i++) {
         bool was_its = ph_uuid_eq(&uses.given[i].id, &row->id);

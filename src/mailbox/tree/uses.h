@@ -37,12 +37,9 @@ unsigned ph_use_find(struct ph_bytes name);
 
 /* Returns the use that a mailbox's name suggests, in any case and also directly below INBOX; 0: none. */
 unsigned ph_use_of_name(struct ph_bytes name);
-/* Infers a use that no mailbox has from every known name, such as Deleted Items. Call it before MAILBOXES is shared. */
-void ph_uses_infer_from_all_names(struct ph_mailboxes *mailboxes);
 
 /* The uses of a user's mailboxes. */
 struct ph_uses {
-    bool infers_all;
     struct {
         bool is_given;
         bool exists;       /* the mailbox that has it */
@@ -85,7 +82,6 @@ int ph_uses_set_order(struct ph_mailboxes *mailboxes, const struct ph_access *ac
 /* ---- For mailbox/tree/overview.h and defaults.h: the entries of the store ---- */
 
 struct ph_record_entry;
-struct ph_uses ph_uses_empty(const struct ph_mailboxes *mailboxes);
 void ph_uses_take(const struct ph_record_entry *entry, struct ph_uses *uses);
 /* Reports whether USE was given to an existing mailbox, or explicitly to none. */
 bool ph_uses_is_settled(const struct ph_uses *uses, unsigned use);

@@ -110,7 +110,8 @@ uint64_t ph_backup_restored_bytes(const json_t *entry);
 
 static inline bool ph_backup_compresses(const struct ph_backup_options *options)
 {
-    return options->compatibility_level >= 4;
+    (void)options;
+    return true;
 }
 
 static inline bool ph_backup_is_compressed(const json_t *entry)

@@ -70,12 +70,11 @@ struct ph_backup_options {
     const char *version; /* of this program, for the manifest */
     /* Not 0: is_incremental is ignored, and after a complete backup only this many generations are kept. */
     unsigned keep;
-    bool is_copy; /* the store is a copy, which a restore must release; "copy" in the manifest */
-    unsigned compatibility_level; /* from 4 on, the database is compressed, which 0.3.0 cannot read */
-    bool has_history;             /* save history/ of the data directory */
-    const json_t *site;           /* its paths and "omitted" are listed in the manifest; may be NULL */
-    const json_t *stored_site;    /* SITE as it is stored in site.json (encrypted_site.h) */
-    struct ph_key_row key_row;    /* of the store that is saved */
+    bool is_copy;              /* the store is a copy, which a restore must release; "copy" in the manifest */
+    bool has_history;          /* save history/ of the data directory */
+    const json_t *site;        /* its paths and "omitted" are listed in the manifest; may be NULL */
+    const json_t *stored_site; /* SITE as it is stored in site.json (encrypted_site.h) */
+    struct ph_key_row key_row; /* of the store that is saved */
     const json_t *about;   /* more members for the manifest, such as "engine" and "selection"; may be NULL */
     const char *source;    /* the identity of the store, or of a working copy's source, in hexadecimal */
     const json_t *missing; /* a list of what the copy lacks, for the manifest; may be NULL */

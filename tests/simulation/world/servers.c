@@ -81,10 +81,9 @@ static void write_config(unsigned number)
     if (file == NULL) {
         sim_abort("cannot write %s", server->config);
     }
-    fprintf(file, "compatibility_level: %d\nhostname: %c." SIM_DOMAIN "\ndata_dir: %s\n",
-            PH_CONFIG_LEVEL_NEWEST, 'a' + number, server->directory);
+    fprintf(file, "hostname: %c." SIM_DOMAIN "\ndata_dir: %s\n", 'a' + number, server->directory);
     fprintf(file,
-            "%ssandbox: {landlock: false, seccomp: 'off', front_process: false}\n"
+            "%ssandbox: {landlock: false, seccomp: 'off'}\n"
             "history: {days: 0}\n",
             sim_store_config());
     fprintf(file, "cassandra: {contact_points: [192.0.2.100], local_datacenter: dc%u, profile: %s}\n",
@@ -95,9 +94,10 @@ static void write_config(unsigned number)
     if (sim_settings.digests != 0) {
         fprintf(file, "problems: {mail_to: [watch@" SIM_OUTSIDE_DOMAIN "]}\n");
     }
-    if (sim_settings.default_folders != 0) {
-        fprintf(file, "mailboxes: {defaults: [Trash]}\n");
-    }
+    /* The model names mailboxes with '.', and the simulated network has no DNS. */
+    fprintf(file, "mailboxes: {separator: '.', defaults: [%s]}\n",
+            sim_settings.default_folders != 0 ? "Trash" : "");
+    fprintf(file, "sender_auth: {spf: false, dkim: false, dmarc: false}\n");
     fprintf(file, "vault: {days: %u}\n", (unsigned)sim_settings.vault_days);
     fprintf(file, "outbound: {mode: relay, relay_host: '203.0.113.25:25', relay_tls: none}\n");
     fprintf(
@@ -287,4 +287,16 @@ void sim_server_stop(unsigned number, int signal, int64_t downtime)
 const char *sim_server_socket(unsigned server)
 {
     return sim_printf("%s/admin.sock", servers[server].directory);
+}
+
+/* The simulated kernel has one process, so the workers read the sockets themselves. */
+WRAP(int, ph_server_front_open, struct ph_server_front *front, const struct ph_config *config,
+     const struct ph_privileges *privileges, const struct ph_log *log, struct ph_error *err)
+{
+    (void)front;
+    (void)config;
+    (void)privileges;
+    (void)log;
+    (void)err;
+    return PH_OK;
 }

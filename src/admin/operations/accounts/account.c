@@ -34,7 +34,7 @@ int ph_op_domain_add(struct ph_operation *op)
     result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
     result = result == PH_OK ? ph_domain_add(op->admin->accounts, domain, op->err) : result;
     result = result == PH_OK ? ph_domain_tenure_note_addition(op->admin->accounts, domain, op->err) : result;
-    const bool has_key = op->admin->compatibility_level >= 2 && !ph_op_flag(op, "no-key");
+    const bool has_key = !ph_op_flag(op, "no-key");
     return has_key && (result == PH_OK || result == PH_ECONFLICT) ? ph_op_dkim_provide(op) : result;
 }
 
@@ -86,8 +86,8 @@ static int add_user(struct ph_operation *op, struct ph_bytes password)
     struct ph_bytes user = {0};
     int result = ph_op_text(op, "user", &user);
     result = result == PH_OK ? ph_address_canonical(user, &op->arena, &user, op->err) : result;
-    const bool allows_unclaimed = op->admin->adds_unclaimed_users || ph_op_flag(op, "force");
-    result = result == PH_OK ? ph_op_adding(op, user, allows_unclaimed, insert_user, &password) : result;
+    result =
+        result == PH_OK ? ph_op_adding(op, user, ph_op_flag(op, "force"), insert_user, &password) : result;
     ph_op_warn(op, result == PH_OK ? ph_op_inheritance_warning(op, user) : NULL);
     return result;
 }

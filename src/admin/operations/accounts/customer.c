@@ -111,10 +111,7 @@ static int forget_administrators(struct ph_operation *op, struct ph_bytes domain
 int ph_op_customer_leave(struct ph_operation *op, struct ph_bytes domain)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_bytes successor = ph_domain_new_name(accounts, domain, &op->arena);
-    if (successor.len == 0 && op->admin->compatibility_level < 4) {
-        successor = ph_customer_other_domain(accounts, domain, &op->arena);
-    }
+    const struct ph_bytes successor = ph_domain_new_name(accounts, domain, &op->arena);
     PH_TRY(note_departure(op, domain));
     PH_TRY(forget_administrators(op, domain, successor));
     return ph_customer_set(accounts, domain, PH_BYTES(""), op->err);
@@ -223,7 +220,7 @@ static int survey(struct change *c)
     if (ph_op_flag(op, "force") || ph_op_flag(op, "dry-run")) {
         return PH_OK;
     }
-    if (c->links.needs_force) {
+    if (json_array_size(c->links.former) > 0) {
         return ph_fail(op->err, PH_ECONFLICT,
                        "the domain still has links to its customer's other domains (%s): "
                        "list them with --dry-run and remove them, or use --force",
@@ -287,8 +284,7 @@ static void report(const struct change *c)
     ph_op_put_list(op, "gaining", "These get the domain:", c->gaining);
     ph_op_put_list(op, "widening", "These get all domains of the customer:", c->widening);
     ph_op_put_list(op, "revoked", "These have also lost the former customer's other domains:", c->revoked);
-    ph_op_put_list(op, "links", "These still link the domain to its former customer:", c->links.kept);
-    ph_op_put_list(op, "ended", "These links to the former customer end:", c->links.ended);
+    ph_op_put_list(op, "ended", "These links to the former customer end:", c->links.former);
     ph_op_put_list(op, "other_links", "These link the domain to others, and stay:", c->links.others);
     if (json_array_size(c->staying) > 0) {
         ph_op_warn(op,
@@ -301,15 +297,9 @@ static void report(const struct change *c)
     if (c->sibling.len == 0) {
         return;
     }
-    struct ph_accounts *accounts = op->admin->accounts;
     ph_op_add_notice(
         op, "An administrator whose account is in the domain also loses the former customer's other domains. "
             "So does a role or a token that was made only for this domain.");
-    if (op->admin->compatibility_level < 4 && !ph_domain_is_isolated(accounts, c->sibling) &&
-        !ph_domain_is_isolated(accounts, c->partner.len > 0 ? c->partner : c->domain)) {
-        ph_op_warn(
-            op, "shares between the domain and its former customer still apply, because neither is isolated");
-    }
 }
 
 int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain)
@@ -335,8 +325,7 @@ int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain)
     struct ph_bytes members = ph_customer_members(accounts, c.name, &op->arena);
     c.partner = ph_bytes_next_word(&members);
     c.sibling = ph_customer_other_domain(accounts, domain, &op->arena);
-    c.is_leaving = c.sibling.len > 0 ||
-                   (present.len > 0 && (op->admin->compatibility_level >= 4 ? c.name : c.partner).len > 0);
+    c.is_leaving = c.sibling.len > 0 || (present.len > 0 && c.name.len > 0);
     json_auto_t *lists = json_pack("[[], [], [], [], []]");
     c.revoked = json_array_get(lists, 0);
     c.losing = json_array_get(lists, 1);

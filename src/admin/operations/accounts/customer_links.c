@@ -14,15 +14,13 @@
 
 void ph_customer_links_init(struct ph_customer_links *links)
 {
-    *links = (struct ph_customer_links){json_array(), json_array(), json_array(), json_array()};
+    *links = (struct ph_customer_links){json_array(), json_array()};
 }
 
 void ph_customer_links_fini(struct ph_customer_links *links)
 {
-    json_t *const lists[] = {links->former, links->ended, links->kept, links->others};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        json_decref(lists[i]);
-    }
+    json_decref(links->former);
+    json_decref(links->others);
     ph_array_fini(&links->items.list);
     ph_array_fini(&links->to_end);
 }
@@ -35,20 +33,13 @@ static void add_text(json_t *list, const char *text)
     }
 }
 
-/* A script stays active. Its redirect is refused at delivery (delivery/expand/former_holders.h), and its filing ends with the share.
- * A customer could not have set a journal in another customer's domain, so that ends at every level. */
+/* A script stays active. Its redirect is refused at delivery (delivery/expand/former_holders.h), and its filing ends with the share. */
 static void add_former(struct ph_operation *op, const struct ph_access_item *item,
                        struct ph_customer_links *links)
 {
     const int kind = item->kind->id;
-    const bool ends = op->admin->compatibility_level >= 4 || kind == PH_RECORD_REDIRECTS ||
-                      (kind == PH_RULE_SETTING && item->author != PH_AUTHOR_SITE);
-    const char *text = ph_op_describe_access(op, item);
-    const bool is_inert = kind == PH_RECORD_SHARES || kind == PH_RECORD_FILINGS || kind == PH_RULE_SUPPORT;
-    add_text(links->former, text);
-    add_text(ends ? links->ended : links->kept, text);
-    links->needs_force = links->needs_force || ends || !is_inert;
-    if (ends && kind != PH_RECORD_REDIRECTS && kind != PH_RECORD_FILINGS) {
+    add_text(links->former, ph_op_describe_access(op, item));
+    if (kind != PH_RECORD_REDIRECTS && kind != PH_RECORD_FILINGS) {
         ph_array_push(&links->to_end, item);
     }
 }

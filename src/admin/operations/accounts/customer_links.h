@@ -8,11 +8,9 @@
 
 struct ph_customer_links {
     /* Arrays of texts. */
-    json_t *former; /* between the domain and its customer's other domains, in both directions */
-    json_t *ended;  /* those of them that the change ends */
-    json_t *kept;   /* the rest of them */
+    json_t *
+        former; /* between the domain and its customer's other domains, in both directions; the change ends them */
     json_t *others; /* between the domain and anything else that its next customer does not own */
-    bool needs_force;
     struct ph_access_items items; /* of the customer */
     PH_ARRAY(const struct ph_access_item *) to_end;
 };

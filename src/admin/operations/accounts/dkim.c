@@ -141,8 +141,7 @@ int ph_op_dkim_generate(struct ph_operation *op)
 
 static int read_signing(struct ph_operation *op, struct ph_bytes domain, struct ph_dkim_keys *out_keys)
 {
-    struct ph_accounts *accounts = op->admin->compatibility_level >= 4 ? op->admin->accounts : NULL;
-    return ph_dkim_keys_read_signing(op->admin->db, accounts, domain, out_keys, op->err);
+    return ph_dkim_keys_read_signing(op->admin->db, op->admin->accounts, domain, out_keys, op->err);
 }
 
 /*

@@ -232,11 +232,8 @@ static int rename_domain(struct renaming *r, struct ph_bytes customer)
     struct ph_operation *op = r->op;
     PH_TRY(ph_customer_set(r->accounts, r->move.from, customer, op->err));
     PH_TRY(ph_domain_move_begin(&r->move));
-    int result = PH_OK;
-    if (!r->has_target ||
-        op->admin->compatibility_level >= 2) { /* from that level on, it also adds a missing DKIM key */
-        result = run(r, "domain add", json_pack("{s:o}", "domain", ph_op_string(r->move.to)));
-    }
+    /* For an existing domain, this adds a missing DKIM key. */
+    int result = run(r, "domain add", json_pack("{s:o}", "domain", ph_op_string(r->move.to)));
     result = result == PH_OK ? ph_op_customer_join(op, r->move.to, customer) : result;
     result = result == PH_OK ? ph_domain_move_prepare(&r->move) : result;
     result = result == PH_OK ? rename_users(r) : result;
@@ -250,23 +247,12 @@ static int rename_domain(struct renaming *r, struct ph_bytes customer)
 
 /* ---- What is left to do ---- */
 
-static bool has_key(const struct renaming *r, struct ph_bytes domain)
-{
-    struct ph_dkim_keys keys;
-    struct ph_error ignored = {0};
-    const bool has_any =
-        ph_dkim_keys_read(r->op->admin->db, domain, &keys, &ignored) == PH_OK && keys.count > 0;
-    ph_dkim_keys_fini(&keys);
-    return has_any;
-}
-
 static void advise(const struct renaming *r)
 {
     struct ph_operation *op = r->op;
     const char *from = text_of(r, r->move.from);
     const char *to = text_of(r, r->move.to);
     const char *default_domain = ph_accounts_options(r->accounts)->default_domain;
-    const bool gets_key = ph_op_flag(op, "dry-run") && op->admin->compatibility_level >= 2;
     ph_op_add_notice(
         op,
         ph_arena_printf(
@@ -274,10 +260,6 @@ static void advise(const struct renaming *r)
             "DKIM keys do not move. Publish the records that `posthouse dns %s` prints, and check them with `posthouse domain check %s`.\n"
             "Keep the records of %s for as long as its addresses are in use. Users can log in with either address.",
             to, to, from));
-    if (!gets_key && has_key(r, r->move.from) && !has_key(r, r->move.to)) {
-        ph_op_warn(
-            op, ph_arena_printf(&op->arena, "%s has no DKIM key: run `posthouse dkim generate %s`", to, to));
-    }
     if (default_domain != NULL && strcmp(default_domain, from) == 0) {
         ph_op_warn(op, "logins without a domain fail until you change auth.default_domain and restart");
     }

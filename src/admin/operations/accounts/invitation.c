@@ -70,7 +70,7 @@ static int invite(struct ph_operation *op, const struct terms *terms)
     PH_TRY(check_may_sign_in(op, job.user));
     for (const struct ph_link *one = ph_links_recorded(&job, PH_LINKS_FOR_USER); one != NULL;
          one = one->next) {
-        PH_TRY(op->admin->compatibility_level >= 4 ? ph_link_revoke(&job, one) : PH_OK);
+        PH_TRY(ph_link_revoke(&job, one));
     }
     const uint64_t until_ms = (ph_real_us(op->admin->clock) / 1000) + (terms->seconds * 1000);
     PH_TRY(ph_link_make(&job, op->request, (unsigned)terms->seconds, &token));

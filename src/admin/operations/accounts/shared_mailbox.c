@@ -170,9 +170,7 @@ int ph_op_shared_mailbox_create(struct ph_operation *op)
     PH_TRY(ph_domains_check_together(accounts, address, name, op->err));
     PH_TRY(find_grantee(op, address, name, &grantee));
     const int result = check_shared(op, address);
-    PH_TRY(result == PH_ENOTFOUND
-               ? ph_op_adding(op, address, op->admin->adds_unclaimed_users, add_account, NULL)
-               : result);
+    PH_TRY(result == PH_ENOTFOUND ? ph_op_adding(op, address, false, add_account, NULL) : result);
     PH_TRY(create_mailboxes(op, address));
     PH_TRY(change_mailboxes(op, address, grantee.identifier, NULL));
     struct ph_rule rule = {.subject = ph_term_account(accounts, address, &op->arena),

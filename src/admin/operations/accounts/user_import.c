@@ -405,9 +405,7 @@ static int write_claimed(struct batch *batch)
 {
     struct ph_operation *op = batch->op;
     struct ph_bytes *names = ph_arena_alloc(&op->arena, (batch->count + 1) * sizeof *names);
-    struct ph_user_adding adding = {.job = ph_op_account_job(op, PH_BYTES("")),
-                                    .names = names,
-                                    .allows_unclaimed = op->admin->adds_unclaimed_users};
+    struct ph_user_adding adding = {.job = ph_op_account_job(op, PH_BYTES("")), .names = names};
     for (size_t i = 0; i < batch->count; i++) {
         if (batch->users[i].error.code == PH_OK && !batch->users[i].exists) {
             names[adding.count++] = batch->users[i].row.name;

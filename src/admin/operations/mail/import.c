@@ -572,8 +572,5 @@ int ph_op_import_user(struct ph_operation *op)
         return result;
     }
     *op->err = (struct ph_error){0};
-    /* A restored account needs its own key, which an unclaimed name cannot have. */
-    const bool allows_unclaimed = op->admin->adds_unclaimed_users &&
-                                  json_string_length(json_object_get(op->request->arguments, "key")) == 0;
-    return is_set(op, "dry_run") ? PH_OK : ph_op_adding(op, row.name, allows_unclaimed, add_user, &row);
+    return is_set(op, "dry_run") ? PH_OK : ph_op_adding(op, row.name, false, add_user, &row);
 }

@@ -117,13 +117,13 @@ static int offer_chosen(struct ph_operation *op, struct ph_bytes key)
     return offer_key(op, row.position);
 }
 
-/* The old store added the account after the last copy, and this one added USER. They may be two people, so from level 3 the operator
+/* The old store added the account after the last copy, and this one added USER. They may be two people, so the operator
  * decides, unless the password or the directory entry shows that they are one. */
 static int refuse_namesake(struct ph_operation *op, struct ph_person_match *match)
 {
     const json_t *added = json_object_get(op->request->arguments, "added");
     struct ph_user_row row = {0};
-    if (added == NULL || match->user.len == 0 || op->admin->compatibility_level < 3) {
+    if (added == NULL || match->user.len == 0) {
         return PH_OK;
     }
     PH_TRY(ph_store_user_get(op->admin->db, match->user, &op->arena, &row, op->err));

@@ -348,8 +348,7 @@ static void warn_of_relay_domain(const struct request *request)
 static int check_room(const struct request *request)
 {
     struct ph_accounts *accounts = request->job.admin->accounts;
-    if (request->type->kind != PH_RULE_SENDER || !ph_grant_is_limited(request->op->request->grant) ||
-        request->job.admin->compatibility_level < 4) {
+    if (request->type->kind != PH_RULE_SENDER || !ph_grant_is_limited(request->op->request->grant)) {
         return PH_OK;
     }
     size_t added = 0;

@@ -486,12 +486,10 @@ static void prune_grantee(struct ph_provision_plan *plan, const json_t *node, co
 {
     struct ph_operation *op = plan->op;
     struct ph_accounts *accounts = op->admin->accounts;
-    if (!plan->prunes || op->admin->compatibility_level < 4 ||
-        !ph_set_has(plan->domains, ph_provision_domain_of(mailbox))) {
-        ph_provision_warn(
-            plan, node,
-            "%s still has access to %s: `shared-mailbox revoke` ends it, and so does --prune from compatibility level 4",
-            name, mailbox);
+    if (!plan->prunes || !ph_set_has(plan->domains, ph_provision_domain_of(mailbox))) {
+        ph_provision_warn(plan, node,
+                          "%s still has access to %s: `shared-mailbox revoke` ends it, and so does --prune",
+                          name, mailbox);
         return;
     }
     const bool is_user = ph_provision_has_user(plan, name);

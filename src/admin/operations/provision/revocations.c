@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What `user leave` and a lockdown have removed is skipped at every compatibility level, and what a removal or a change of customer has
- * ended from level 4. Anything else that a command has removed is added again, because the file is the operator's word, with a warning. */
+/* Skips what `user leave`, a lockdown, a removal or a change of customer has ended. Anything else that a command has removed is added
+ * again, because the file is the operator's word, with a warning. */
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
@@ -12,11 +12,6 @@
 #include "auth/grant.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/policy.h"
-
-static bool is_strict(const struct ph_provision_plan *plan)
-{
-    return plan->op->admin->compatibility_level >= 4;
-}
 
 static uint64_t withdrawal_of(struct ph_provision_plan *plan, int kind, const char *subject, const char *key)
 {
@@ -38,15 +33,11 @@ static bool is_earlier_tenure(const struct ph_provision_plan *plan, const char *
 static bool skip_name(struct ph_provision_plan *plan, const json_t *node, const char *name,
                       const char *happened, const char *command)
 {
-    if (is_strict(plan)) {
-        ph_provision_warn(plan, node,
-                          "%s %s, so its lines are skipped: remove them from the file, or run `posthouse %s`",
-                          name, happened, command);
-        json_object_set_new(plan->skipped, name, json_true());
-    } else {
-        ph_provision_warn(plan, node, "%s %s, and the file undoes that", name, happened);
-    }
-    return is_strict(plan);
+    ph_provision_warn(plan, node,
+                      "%s %s, so its lines are skipped: remove them from the file, or run `posthouse %s`",
+                      name, happened, command);
+    json_object_set_new(plan->skipped, name, json_true());
+    return true;
 }
 
 bool ph_provision_skips_domain(struct ph_provision_plan *plan, const json_t *node, const char *domain,
@@ -58,7 +49,7 @@ bool ph_provision_skips_domain(struct ph_provision_plan *plan, const json_t *nod
         return has_changed_hands && skip_name(plan, node, domain, "was removed", "domain add");
     }
     const struct ph_bytes present = ph_customer_name(op->admin->accounts, ph_bytes_str(domain), &op->arena);
-    if (has_changed_hands && customer == NULL && present.len > 0 && is_strict(plan)) {
+    if (has_changed_hands && customer == NULL && present.len > 0) {
         ph_provision_warn(
             plan, node,
             "%s has changed hands, so its lines are skipped: if they are meant for its present customer, add \"customer: %s\"",
@@ -170,7 +161,7 @@ static const char *objection_to_return(struct ph_provision_plan *plan, const str
         ph_provision_has_state(plan->op, PH_ACCOUNT_CLOSED, grant->names[PH_RULE_SUBJECT])) {
         return "`user leave` has replaced it";
     }
-    for (unsigned part = 0; is_strict(plan) && part < PH_RULE_PARTS; part++) {
+    for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
         if (is_earlier_tenure(plan, grant->names[part], withdrawn_us)) {
             return "it ended when a domain changed hands";
         }

@@ -117,7 +117,6 @@ int ph_admin_back_up(const struct ph_admin *admin, const struct ph_admin_backup 
         .version = admin->version,
         .keep = backup->keep,
         .is_copy = is_copy(admin),
-        .compatibility_level = admin->compatibility_level,
         .has_history = true,
         .site = backup->site,
         .stored_site = stored_site,

@@ -45,7 +45,6 @@ int ph_cli_backup_prepare(const struct ph_config *config, struct ph_backup_optio
     const char *directory = options->directory;
     struct stat info;
     options->data_directory = root->data_dir;
-    options->compatibility_level = root->compatibility_level;
     if (geteuid() != 0 || stat(root->data_dir, &info) != 0 || info.st_uid == 0) {
         return PH_OK;
     }

@@ -84,7 +84,7 @@ static int show(const struct ph_cli_call *call, const struct ph_config *config, 
 int ph_preview_confirm(const struct ph_cli_call *call, const struct ph_config *config, struct ph_error *err)
 {
     PH_TRY(call->command->shows_preview && ph_input_will_ask(call) ? show(call, config, err) : PH_OK);
-    return ph_input_confirm(call, config, err);
+    return ph_input_confirm(call, err);
 }
 
 static int ignore_item(void *ctx, json_t *item, struct ph_error *err)

@@ -222,7 +222,7 @@ struct batch {
     struct ph_error failure;
 };
 
-/* Reads the password as `user import` reads one of a CSV file. Below compatibility level 4, a doubtful one is plain text. */
+/* Reads the password as `user import` reads one of a CSV file. */
 static json_t *entry_of(const struct apply *apply, const json_t *step, bool is_check)
 {
     const json_t *user = json_array_get(json_object_get(ph_node_get(apply->root, "users"), "entries"),
@@ -233,8 +233,7 @@ static json_t *entry_of(const struct apply *apply, const json_t *step, bool is_c
     ph_user_list_unlock(&entry);
     if (entry.error != NULL && is_check) {
         add_note(
-            apply->config->root->compatibility_level >= 4 ? apply->errors : apply->warnings,
-            ph_json_number(node, "line"),
+            apply->errors, ph_json_number(node, "line"),
             "password: it looks like a hash, but has no scheme: write {SCHEME}value, such as {SHA256.HEX}, or {PLAIN} before a password");
     }
     return json_pack("{s:s, s:s%, s:s, s:s, s:b, s:b}", "user",
@@ -361,7 +360,7 @@ static int confirm(struct apply *apply)
         }
     }
     if (what == NULL || !asks || json_array_size(apply->steps) == 0) {
-        return what == NULL ? PH_OK : ph_input_require_yes(apply->call, apply->config, what, &apply->err);
+        return what == NULL ? PH_OK : ph_input_require_yes(apply->call, what, &apply->err);
     }
     for (size_t i = 0; i < json_array_size(apply->steps); i++) {
         ph_terminal_printf(stderr, "%s\n", ph_json_text(json_array_get(apply->steps, i), "command"));
@@ -412,7 +411,7 @@ static int read_file(struct apply *apply)
 static int prepare(struct apply *apply)
 {
     if (ph_cli_has(apply->call, PH_CLI_PRUNE)) {
-        PH_TRY(ph_input_require_yes(apply->call, apply->config, "apply --prune", &apply->err));
+        PH_TRY(ph_input_require_yes(apply->call, "apply --prune", &apply->err));
     }
     PH_TRY(read_file(apply));
     PH_TRY(ph_channel_open_for(apply->call, apply->config, &apply->channel, &apply->err));

@@ -33,7 +33,7 @@
 #include "task/backup/backup.h"
 #include "task/backup/unpack.h"
 
-enum { KEEPS_REVOCATIONS_FROM_LEVEL = 3, AUDIT_DAYS_MAX = 3650 };
+enum { AUDIT_DAYS_MAX = 3650 };
 
 #define WENT_BACK "the replaced store had gone back to a state from before the backup"
 
@@ -472,7 +472,7 @@ static void print_entry(const struct ending *e, const json_t *entry, bool is_dro
 static void print_warnings(struct ending *e, size_t undone, size_t holds)
 {
     const char *remedy =
-        e->keeps_revocations ? "repeat them" : "restore with --keep-revocations, or repeat them";
+        e->keeps_revocations ? "repeat them" : "restore without --no-keep-revocations, or repeat them";
     if (holds > 0) {
         fprintf(stderr,
                 "posthouse: warning: the backup lacks %zu of the present legal holds: place them again with "
@@ -528,11 +528,7 @@ static void report(struct ending *e)
 
 static bool keeps_revocations(const struct ph_restore_end *end)
 {
-    const bool is_default =
-        (end->config != NULL && end->config->root->compatibility_level >= KEEPS_REVOCATIONS_FROM_LEVEL) ||
-        (end->present != NULL && end->present->root->compatibility_level >= KEEPS_REVOCATIONS_FROM_LEVEL);
-    return ph_cli_has(end->call, PH_CLI_KEEP_REVOCATIONS) ||
-           (is_default && !ph_cli_has(end->call, PH_CLI_NO_KEEP_REVOCATIONS));
+    return !ph_cli_has(end->call, PH_CLI_NO_KEEP_REVOCATIONS);
 }
 
 /* A restore that keeps nothing also ends without TMPDIR. */
@@ -586,7 +582,6 @@ static void choose_settings(struct ending *e, const struct ph_config *defaults,
 {
     const struct ph_config_root *site = (config != NULL ? config : defaults)->root;
     e->root = *defaults->root;
-    e->root.compatibility_level = site->compatibility_level;
     e->root.limits = site->limits;
     e->root.mailboxes = site->mailboxes;
     e->root.quota = site->quota;
