@@ -27,7 +27,7 @@ struct ph_upgrade_config {
 
 /*
  * Both change no file. PATH of the second only names the text in messages.
- * PH_EINVALID: the text cannot be converted, and ERR has the line and the cause. A text that is no valid YAML is returned unchanged,
+ * PH_EINVALID: the text cannot be converted, and ERR has the key and the cause. A text that is no valid YAML is returned unchanged,
  * so that loading it reports the mistake.
  */
 int ph_upgrade_config_read(const char *path, bool is_old_site, struct ph_upgrade_config *out_config,
@@ -35,6 +35,9 @@ int ph_upgrade_config_read(const char *path, bool is_old_site, struct ph_upgrade
 int ph_upgrade_config_convert(const char *path, struct ph_bytes text, bool is_old_site,
                               struct ph_upgrade_config *out_config, struct ph_error *err) PH_MUST_USE;
 void ph_upgrade_config_fini(struct ph_upgrade_config *config);
+
+/* If the dotted PATH names a removed key, appends what has replaced it and what to do, and returns true. */
+bool ph_upgrade_config_explain_key(const char *path, bool is_in_file, struct ph_buf *out);
 
 /* Reports each edit and each behaviour that changes. A dry run ends with a line whose STATEMENT is the converted text, if it differs. */
 void ph_upgrade_config_report(const struct ph_upgrade_config *config, const struct ph_upgrade_report *report);

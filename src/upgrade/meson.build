@@ -4,6 +4,9 @@ sources = files('upgrade.c')
 needs = [jansson, sqlite, yaml]
 
 # The configuration.
+sources += files('config.c', 'config/changes.c', 'config/file.c', 'config/yaml_text.c')
+unit_tests += files('config_test.c')
+fuzzers += files('config/fuzz_old_config.c')
 
 # SQLite.
 

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "app/config/suggestion.h"
+#include "base/local.h"
+#include "upgrade/config.h"
 
 /* Offers the keys of SECTION, each after PREFIX. With IS_DEEP, also those of its sections, apart from lists. */
 static void offer_keys(struct ph_suggestion *suggestion, const struct ph_config_section *section,
@@ -24,6 +26,11 @@ static void offer_keys(struct ph_suggestion *suggestion, const struct ph_config_
 void ph_config_unknown_key(struct ph_config_document *document, const struct ph_config_section *section,
                            int node, const char *path, struct ph_bytes name)
 {
+    PH_LOCAL_BUF(removed, 512);
+    if (ph_upgrade_config_explain_key(path, ph_config_node_line(document, node) != 0, &removed)) {
+        ph_config_document_problem(document, node, path, "%s", ph_buf_cstr(&removed));
+        return;
+    }
     /* A mistyped path, a mistyped key in an item of a list, or a key in the wrong section. */
     struct ph_suggestion tries[] = {{.typed = ph_bytes_str(path)}, {.typed = name}, {.typed = name}};
     offer_keys(&tries[0], ph_config_table, "", true);
