@@ -133,7 +133,7 @@ def index_line(results):
     if not index or not index["made"]:
         return ""
     return (f"Building the full-text index takes {index['cpu_ms'] * 1000 / index['made']:.0f} µs of CPU and "
-            f"{index['octets'] / index['messages']:,.0f} bytes of disk per 2 KB message.")  # fmt: skip
+            f"{index['bytes'] / index['messages']:,.0f} bytes of disk per 2 KB message.")  # fmt: skip
 
 
 def indexed_line(results):

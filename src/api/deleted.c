@@ -16,7 +16,7 @@ static json_t *deleted(struct ph_api_call *call, const json_t *item)
     (void)call;
     return json_pack("{s:O, s:O, s:O, s:O, s:O, s:O}", "messageId", json_object_get(item, "id"),
                      "deletionDate", json_object_get(item, "deleted"), "originMailbox",
-                     json_object_get(item, "mailbox"), "size", json_object_get(item, "octets"), "sender",
+                     json_object_get(item, "mailbox"), "size", json_object_get(item, "bytes"), "sender",
                      json_object_get(item, "from"), "subject", json_object_get(item, "subject"));
 }
 
@@ -276,7 +276,7 @@ int ph_api_deleted_find(struct ph_api_call *call)
                             json_object_get(item, "delivered"), "deletionDate",
                             json_object_get(item, "deleted"), "sender", json_object_get(item, "sender"),
                             "recipients", json_object_get(item, "recipients"), "subject",
-                            json_object_get(item, "subject"), "size", json_object_get(item, "octets")));
+                            json_object_get(item, "subject"), "size", json_object_get(item, "bytes")));
     }
     end(&picking);
     if (result != PH_OK) {

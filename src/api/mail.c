@@ -142,7 +142,7 @@ static json_t *message(struct ph_api_call *call, const json_t *item)
 {
     (void)call;
     return json_pack("{s:O, s:O, s:O}", "messageId", json_object_get(item, "id"), "size",
-                     json_object_get(item, "octets"), "date", json_object_get(item, "date"));
+                     json_object_get(item, "bytes"), "date", json_object_get(item, "date"));
 }
 
 int ph_api_messages(struct ph_api_call *call)

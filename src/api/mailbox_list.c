@@ -38,7 +38,7 @@ static int add_counts(struct ph_api_call *call, json_t *mailbox)
     json_object_update_new(mailbox, json_pack("{s:O?, s:O?, s:O?}", "messageCount",
                                               json_object_get(status, "messages"), "unseenMessageCount",
                                               json_object_get(status, "unseen"), "size",
-                                              json_object_get(status, "octets")));
+                                              json_object_get(status, "bytes")));
     return result;
 }
 

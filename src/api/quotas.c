@@ -8,7 +8,7 @@
 static const struct {
     const char *part;
     const char *key; /* of our operations */
-} parts[] = {{"count", "messages"}, {"size", "octets"}};
+} parts[] = {{"count", "messages"}, {"size", "bytes"}};
 enum { PART_COUNT = sizeof parts / sizeof parts[0] };
 
 static bool is_of_users(const struct ph_api_call *call)
@@ -64,7 +64,7 @@ static double ratio(const json_t *shown, const char *key)
 static double highest_ratio(const json_t *shown)
 {
     double count = ratio(shown, "messages");
-    double size = ratio(shown, "octets");
+    double size = ratio(shown, "bytes");
     return count > size ? count : size;
 }
 
@@ -72,11 +72,11 @@ static double highest_ratio(const json_t *shown)
 static void put_occupation(json_t *details, const json_t *shown)
 {
     json_object_set_new(details, "computed", quota_of(shown, "_max"));
-    json_object_set_new(
-        details, "occupation",
-        json_pack("{s:O, s:O, s:{s:f, s:f, s:f}}", "count", json_object_get(shown, "messages"), "size",
-                  json_object_get(shown, "octets"), "ratio", "count", ratio(shown, "messages"), "size",
-                  ratio(shown, "octets"), "max", highest_ratio(shown)));
+    json_object_set_new(details, "occupation",
+                        json_pack("{s:O, s:O, s:{s:f, s:f, s:f}}", "count",
+                                  json_object_get(shown, "messages"), "size", json_object_get(shown, "bytes"),
+                                  "ratio", "count", ratio(shown, "messages"), "size", ratio(shown, "bytes"),
+                                  "max", highest_ratio(shown)));
 }
 
 /* ---- One ---- */

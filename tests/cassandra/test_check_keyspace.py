@@ -108,7 +108,7 @@ def test_one_run_repairs_damage_that_hides_other_damage(make_store):
 def test_a_keyspace_shared_with_james_gets_counters_checked_but_not_content(make_store):
     store = make_store(shared_with_james=True)
     store.cql(f"UPDATE @mailboxCounters SET count = count + 5 WHERE mailboxId = {store.inbox}")
-    assert store.task("--repair") == {"mailboxes": 1, "messages": 3, "contents": 0, "octets": 0, "bytes": 0, "found": 1, "repaired": 1}
+    assert store.task("--repair") == {"mailboxes": 1, "messages": 3, "contents": 0, "bytes": 0, "found": 1, "repaired": 1}
     assert store.cql(f"SELECT count FROM @mailboxCounters WHERE mailboxId = {store.inbox}")[0][0] == 3
 
 
@@ -118,7 +118,7 @@ def test_check_runs_as_a_task_and_ignores_checkpoints(make_store):
     # A run that resumed from this checkpoint would skip the maildrops.
     checkpoint = ("fix-pop3-inconsistencies", struct.pack("q", 0), "messages")
     store.cql("INSERT INTO @taskprogress (name, position, state) VALUES (%s, %s, %s)", *checkpoint)
-    totals = {"mailboxes": 1, "messages": 3, "contents": 3, "octets": 0, "bytes": 0, "found": 1}
+    totals = {"mailboxes": 1, "messages": 3, "contents": 3, "bytes": 0, "found": 1}
     assert store.task(status=65) == {**totals, "repaired": 0}
     assert store.task("--repair") == {**totals, "repaired": 1}
     rows = store.cql("SELECT name, position, state FROM @taskprogress")

@@ -46,7 +46,7 @@ def uids(account, name=b"INBOX"):
 @pytest.fixture(scope="module")
 def server(make_keyspace):
     # Nobody looks for news of other servers while something is counted.
-    settings = {**make_keyspace(profile="deferred"), "imap": {"news_seconds": 3600}}
+    settings = {**make_keyspace(profile="deferred"), "imap": {"poll_seconds": 3600}}
     with Server(settings) as server:
         server.domain_add(DOMAIN)
         yield server

@@ -36,7 +36,7 @@ def owner(variant):
 
 
 def fix(server, *options, status=0):
-    result = server.cli("--json", "fix-pop3-inconsistencies", "--rate", "0", "--wait", "1", "--anew", *options, check=False, timeout=120)
+    result = server.cli("--json", "fix-pop3-inconsistencies", "--rate", "0", "--wait", "1", "--restart", *options, check=False, timeout=120)
     assert result.returncode == status, result.stderr
     return {(item["kind"], item["state"], item["message"]) for item in json.loads(result.stdout)}
 

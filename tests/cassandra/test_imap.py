@@ -58,7 +58,7 @@ class Nodes:
 
 @pytest.fixture(scope="module", params=["lwt", "deferred"])
 def nodes(request, make_keyspace):
-    made = Nodes({**make_keyspace(profile=request.param), "imap": {"news_seconds": NEWS_SECONDS}})
+    made = Nodes({**make_keyspace(profile=request.param), "imap": {"poll_seconds": NEWS_SECONDS}})
     yield made
     made.close()
 

@@ -41,7 +41,7 @@ def deliver(server, user, messages):
 def full(make_keyspace):
     """A server whose lister has MESSAGES in his INBOX, started anew: nothing is in memory."""
     # Nobody looks for news of other servers while something else is counted.
-    with start({**make_keyspace(profile="lwt"), "imap": {"news_seconds": 3600}}) as server:
+    with start({**make_keyspace(profile="lwt"), "imap": {"poll_seconds": 3600}}) as server:
         deliver(server, USER, Generator(11).messages(MESSAGES))
         server.restart()
         yield server

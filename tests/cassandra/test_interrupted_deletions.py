@@ -70,7 +70,7 @@ def primary_rows(site, ids):
 
 
 def repair(server, command):
-    result = server.cli("--json", command, "--rate", "0", "--wait", "1", "--anew", check=False, timeout=120)
+    result = server.cli("--json", command, "--rate", "0", "--wait", "1", "--restart", check=False, timeout=120)
     assert result.returncode == 0, (result.stdout, result.stderr)
     return {item["kind"] for item in json.loads(result.stdout)}
 

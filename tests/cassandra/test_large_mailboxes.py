@@ -249,7 +249,7 @@ def test_results_do_not_depend_on_the_index(sites):
     rebuilt = site.cql("SELECT block FROM .textindex WHERE mailboxId = %s", inbox)
     assert site.indexed(inbox) == 41 and not set(blocks) & set(rebuilt)
     status = site.index_status()
-    assert status["mailboxes"] >= 1 and status["messages"] >= 41 and status["octets"] > 0
+    assert status["mailboxes"] >= 1 and status["messages"] >= 41 and status["bytes"] > 0
     # A damaged block counts as missing. The server has not read the new ones yet.
     [(entries,)] = site.cql("SELECT data FROM .textblock WHERE id = %s", rebuilt[0].block)
     site.cql("UPDATE .textblock SET data = %s WHERE id = %s", entries[:40] + bytes(len(entries) - 40), rebuilt[0].block)

@@ -111,7 +111,7 @@ def test_the_command_leaves_mail_and_other_objects_alone(keyspaces, service):
         (place / "deeper").mkdir()
         (place / "deeper" / service.objects("swept")[1].name).write_text("of another prefix")
         before = service.objects("swept")
-        result = server.cli("remove-orphaned-content", "--rate", "0", "--age", "1", "--anew", timeout=120)
+        result = server.cli("remove-orphaned-content", "--rate", "0", "--age", "1", "--restart", timeout=120)
         said = result.stderr.decode()
         assert "2 blobs: 0 orphaned, 0 removed" in said, said
         assert service.objects("swept") == before

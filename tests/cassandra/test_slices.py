@@ -84,7 +84,7 @@ def test_jmap_has_it(store):
 
 def test_a_quota_counts_it(store):
     [usage] = json.loads(store.server.cli("--json", "quota", "show", store.owner.user).stdout)
-    assert (usage["messages"], usage["octets"]) == (len(KEPT), sum(store.owner.sizes()))
+    assert (usage["messages"], usage["bytes"]) == (len(KEPT), sum(store.owner.sizes()))
 
 
 def test_repairs_find_what_is_wrong_among_it(store):

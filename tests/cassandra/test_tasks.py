@@ -12,7 +12,7 @@ from support.posthouse import Server
 USER = f"alice@{DOMAIN}"
 MAIL = b"Subject: one\r\n\r\nbody\r\n"
 PATIENCE_SECONDS = 120
-SLOWLY = ("fix-pop3-inconsistencies", "--rate", "1", "--anew")
+SLOWLY = ("fix-pop3-inconsistencies", "--rate", "1", "--restart")
 
 
 @pytest.fixture
@@ -55,7 +55,7 @@ def test_one_of_a_kind_runs_at_a_time(servers):
 
 def test_another_server_takes_over(servers):
     one, two = servers
-    task = ask(one, "submit", "fix-pop3-inconsistencies", "--rate", "10", "--anew")["taskId"]
+    task = ask(one, "submit", "fix-pop3-inconsistencies", "--rate", "10", "--restart")["taskId"]
     wait_for(one, task, lambda seen: seen["status"] == "inProgress")
     one.stop()
     done = wait_for(two, task, lambda seen: seen["status"] == "completed")

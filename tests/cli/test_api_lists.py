@@ -98,7 +98,7 @@ def test_backup_state(server):
     made = server.json("backup", str(directory))
     assert server.code("backup", str(directory)) != 0
     state = api.get("backup")
-    assert (state["lastSuccess"]["generation"], state["lastSuccess"]["size"]) == (made["generation"], made["octets"])
+    assert (state["lastSuccess"]["generation"], state["lastSuccess"]["size"]) == (made["generation"], made["bytes"])
     assert state["lastFailure"]["directory"] == str(directory)
     assert "--incremental" in state["lastFailure"]["error"]
 

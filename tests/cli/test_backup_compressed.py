@@ -61,7 +61,7 @@ def test_the_database_is_a_zstd_file_that_the_manifest_describes(site: Store, ba
     stored, database = (generation / COMPRESSED).read_bytes(), expanded(generation)
     entry = json.loads((generation / "manifest.json").read_text())["files"][0]
     assert (entry["octets"], entry["sha256"], entry["expanded_bytes"]) == (len(stored), hashlib.sha256(stored).hexdigest(), len(database))
-    assert database.startswith(b"SQLite format 3") and made["octets"] < len(database) / 3
+    assert database.startswith(b"SQLite format 3") and made["bytes"] < len(database) / 3
     assert not (generation / "posthouse.db").exists()
     assert site.json("backup", backups, "--verify")["records"] == made["records"] > 0
     site.cli("restore", backups, "--to", backups.with_name("restored"))

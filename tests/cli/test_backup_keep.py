@@ -51,7 +51,7 @@ def test_keep_serves_the_first_and_later_runs(store: Store, monkeypatch: pytest.
     made = [store.json("backup", "copies", "--keep", 2) for _ in range(3)]
     assert [one["removed"] for one in made] == [0, 0, 1]
     listed = store.json("backup", "copies", "--list")
-    assert [(one["generation"], one["octets"]) for one in listed] == [(one["generation"], one["octets"]) for one in made[1:]]
+    assert [(one["generation"], one["bytes"]) for one in listed] == [(one["generation"], one["bytes"]) for one in made[1:]]
     assert str(store.config_path) in listed[0]["site_files"]
     assert "whole store, site files: 3" in store.lines("backup", "copies", "--list")[0]
     store.cli("backup", "copies", "--verify")

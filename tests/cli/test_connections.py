@@ -40,9 +40,9 @@ def test_list(online):
     assert (listed["imap"]["user"], listed["imap"]["tls"]) == (USER, True)
     assert (listed["pop3"]["user"], listed["pop3"]["tls"]) == ("", False)
     assert listed["imap"]["address"] == "{}:{}".format(*imap.sock.getsockname())
-    assert listed["imap"]["octets_in"] > 100 and listed["imap"]["octets_out"] > 100
+    assert listed["imap"]["bytes_in"] > 100 and listed["imap"]["bytes_out"] > 100
     assert listed["imap"]["idle_seconds"] >= 0
-    assert (listed["lmtp"]["address"], listed["lmtp"]["octets_in"]) == ("unix", None)
+    assert (listed["lmtp"]["address"], listed["lmtp"]["bytes_in"]) == ("unix", None)
     [line] = online.lines("connection", "list", "Alice@Example.org")
     assert line.split("\t")[1:5] == ["imap", listed["imap"]["address"], USER, "yes"]
     imap.logout()
@@ -60,7 +60,7 @@ def test_jmap_is_listed_and_closed_too():
             [one] = [one for one in server.json("connection", "list") if one["protocol"] == "jmap"]
             assert (one["user"], one["tls"]) == (USER, False)
             assert one["address"] == "{}:{}".format(*client.connection.sock.getsockname())
-            assert one["octets_in"] > 100 and one["octets_out"] > 100
+            assert one["bytes_in"] > 100 and one["bytes_out"] > 100
             assert server.json("connection", "close", USER) == {"closed": 1}
             assert client.connection.sock.recv(1) == b""
             until_listed(server, lambda listed: listed == [])

@@ -108,12 +108,12 @@ def test_for_counts_whole_days(site):
         assert refused.returncode == 65 and b"--for" in refused.stderr, wrong
 
 
-def test_json_has_bytes_alongside_octets(site, tmp_path):
+def test_json_calls_sizes_bytes(site, tmp_path):
     seen = set()
 
     def check(members):
-        for name in (name for name in members if "octets" in name):
-            assert members[name.replace("octets", "bytes")] == members[name], words
+        assert not any("octets" in name for name in members), words
+        if any("bytes" in name for name in members):
             seen.add(words[0])
         return members
 

@@ -33,8 +33,8 @@ def test_from_delivery_to_deletion(online):
         client.data(MESSAGE)
     [message] = online.json("message", "list", USER)
     [stored] = online.json("history", USER)
-    assert (stored["event"], stored["message"], stored["sender"], stored["octets"]) == (
-        "stored", message["id"], "bob@example.net", message["octets"])
+    assert (stored["event"], stored["message"], stored["sender"], stored["bytes"]) == (
+        "stored", message["id"], "bob@example.net", message["bytes"])
     assert stored["protocol"] == "LMTP" and stored["remote"].startswith("127.0.0.1:")
 
     with imaplib.IMAP4(*online.address("imap")) as client:
@@ -174,7 +174,7 @@ def test_mail_that_was_refused_because_the_account_is_full(online):
     """Its owner asks where it is; one that has no account has no history, but the log knows."""
     online.add_alice()
     online.cli("alias", "add", "tea@example.org", USER)
-    online.cli("quota", "set", USER, "--octets", "100")
+    online.cli("quota", "set", USER, "--bytes", "100")
     with smtplib.SMTP(*online.address("smtp")) as client:
         for recipient, code in (("tea@example.org", 452), ("nobody@example.org", 550)):
             with pytest.raises(smtplib.SMTPRecipientsRefused) as refusal:

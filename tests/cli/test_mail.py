@@ -26,10 +26,10 @@ def test_deliver_and_show(store):
     answer = store.json("deliver", "-f", "sender@example.net", USER, stdin=MESSAGE)
     assert list(answer) == ["id"]
     [item] = store.json("message", "list", USER)
-    assert sorted(item) == ["bytes", "date", "id", "octets"]
+    assert sorted(item) == ["bytes", "date", "id"]
     assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", item["date"])
     stored = show(store, item["id"])
-    assert len(stored) == item["octets"]
+    assert len(stored) == item["bytes"]
     assert stored.startswith(b"Return-Path: <sender@example.net>\r\n")
     assert b"Delivered-To: " + USER.encode() + b"\r\n" in stored
     assert_delivered([stored], [MESSAGE.replace(b"\n", b"\r\n")])
@@ -145,7 +145,7 @@ def test_mailboxes_are_counted(store):
     store.cli("deliver", USER, stdin=MESSAGE)
     [inbox] = [item for item in store.json("mailbox", "list", USER) if item["name"] == "INBOX"]
     assert inbox["messages"] == 2
-    assert inbox["octets"] == sum(item["octets"] for item in store.json("message", "list", USER))
+    assert inbox["bytes"] == sum(item["bytes"] for item in store.json("message", "list", USER))
 
 
 def test_a_removed_user_leaves_nothing(store):

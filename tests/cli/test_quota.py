@@ -18,7 +18,7 @@ BOB = "bob@example.net"
 
 def limits(store, user=USER):
     [item] = store.json("quota", "show", user)
-    return item["messages_max"], item["octets_max"]
+    return item["messages_max"], item["bytes_max"]
 
 
 def test_limits_of_users_domains_and_all(store):
@@ -28,13 +28,13 @@ def test_limits_of_users_domains_and_all(store):
     assert store.json("quota", "list") == []
     assert limits(store) == ("none", "none")
     store.cli("quota", "set", "all", "--messages", "1000")
-    store.cli("quota", "set", "Example.ORG", "--octets", "2G", "--messages", "500")
-    store.cli("quota", "set", USER, "--octets", "10m")
+    store.cli("quota", "set", "Example.ORG", "--bytes", "2G", "--messages", "500")
+    store.cli("quota", "set", USER, "--bytes", "10m")
     assert limits(store) == (500, 10 << 20)
     assert limits(store, BOB) == (1000, "none")
     assert sorted(store.lines("quota", "list")) == sorted([
         f"{USER}\tdefault\t{10 << 20}", f"example.org\t500\t{2 << 30}", "all\t1000\tdefault"])
-    store.cli("quota", "set", USER, "--octets", "default", "--messages", "none")
+    store.cli("quota", "set", USER, "--bytes", "default", "--messages", "none")
     assert limits(store) == ("none", 2 << 30)
     store.user_remove(USER)
     assert [item["name"] for item in store.json("quota", "list")] != []
@@ -47,7 +47,7 @@ def test_what_is_wrong_is_refused(store):
     store.add_alice()
     assert store.error("quota", "set", USER) == (65, "invalid")
     for size in ("much", "-1", "10X", "1,5G", "9999999T", "K"):
-        assert store.error("quota", "set", USER, "--octets", size) == (65, "invalid"), size
+        assert store.error("quota", "set", USER, "--bytes", size) == (65, "invalid"), size
     assert store.error("quota", "set", USER, "--messages", "1K") == (65, "invalid")
     assert store.error("quota", "set", "nobody@example.org", "--messages", "1") == (67, "not found")
     assert store.error("quota", "set", "nowhere.example", "--messages", "1") == (67, "not found")
@@ -62,8 +62,7 @@ def test_usage_and_a_full_account(store):
     [message] = store.json("message", "list", USER)
     store.cli("quota", "set", USER, "--messages", "1")
     assert store.json("quota", "show", USER) == [
-        {"user": USER, "messages": 1, "messages_max": 1, "octets": message["octets"], "octets_max": "none", "percent": 100,
-         "bytes": message["octets"], "bytes_max": "none"}]
+        {"user": USER, "messages": 1, "messages_max": 1, "bytes": message["bytes"], "bytes_max": "none", "percent": 100}]
     assert sorted(item["user"] for item in store.json("quota", "show")) == [USER, "carol@example.org"]
     assert [item["percent"] for item in store.json("quota", "show", "example.org") if item["user"] == USER] == [100]
     assert store.error("deliver", USER, stdin=MESSAGE) == (75, "over quota")

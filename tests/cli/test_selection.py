@@ -82,7 +82,7 @@ def test_a_terminal_gets_headers_and_readable_sizes_and_a_pipe_does_not(site):
     heading, row = (re.split("  +", line) for line in shown(site, "message", "list", USER, "--largest", "1").splitlines())
     assert heading == ["ID", "SIZE", "DATE", "FROM", "SUBJECT"] and (row[1], *row[3:]) == ("30 KiB", "Sam <sam@example.net>", "large")
     assert all(re.fullmatch(r"\S+\t\d+\t\S+", line) for line in site.lines("message", "list", USER))
-    assert set(site.json("message", "list", USER)[0]) == {"id", "octets", "bytes", "date"}
+    assert set(site.json("message", "list", USER)[0]) == {"id", "bytes", "date"}
     site.cli("quota", "set", USER, "--bytes", "50G")
     assert "  50 GiB  " in shown(site, "quota", "show", USER) and "\t53687091200\t" in site.lines("quota", "show", USER)[0]
     assert shown(site, "health").split()[:3] == ["COMPONENT", "STATUS", "CAUSE"]

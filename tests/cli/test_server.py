@@ -249,7 +249,7 @@ def test_status(online):
     status = online.json("status")
     assert status["running"] is True
     assert status["data_dir"] == str(online.data_dir)
-    assert status["store_octets"] > 0
+    assert status["store_bytes"] > 0
     assert status["server"]["pid"] == online.process.pid
     assert status["server"]["connections"] >= 1
     assert status["waiting"] == {"plans": 0, "hashes": 0}

@@ -109,7 +109,7 @@ def test_a_terminal_gets_plain_words(site):
     assert " present " in shown(site, "history", USER, message["id"])
     assert "\tis there\t" in site.lines("history", USER, message["id"])[-1]
     assert {"bytes", "indexed"} <= set(shown(site, "index", "status").split())
-    assert {"octets", "made"} <= set(site.cli("index", "status").stdout.decode().split())
+    assert {"bytes", "made"} <= set(site.cli("index", "status").stdout.decode().split())
 
 
 def test_a_wide_table_fits_the_terminal_and_loses_nothing(site):
@@ -128,13 +128,6 @@ def test_search_has_a_heading_only_on_a_terminal(site):
 def test_statistics_leave_out_leading_zeros_on_a_terminal(online):
     assert len(re.findall(r"(?m)^20", shown(online, "statistics"))) == 2
     assert len(re.findall(r"(?m)^20", online.cli("statistics").stdout.decode())) > 30
-
-
-def test_a_backup_shows_bytes_on_a_terminal(offline):
-    offline.add_alice()
-    directory = str(offline.directory / "backup")
-    assert {"bytes", "new_bytes"} <= set(shown(offline, "backup", directory).split())
-    assert {"octets", "new_octets"} <= set(offline.cli("backup", directory, "--incremental").stdout.decode().split())
 
 
 def test_status_is_short_on_a_terminal(site):

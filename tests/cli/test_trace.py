@@ -2,7 +2,6 @@
 """`posthouse trace`, and `posthouse history` for a message with several recipients."""
 
 import imaplib
-import json
 import re
 import smtplib
 
@@ -224,17 +223,12 @@ def test_mistakes_are_explained(offline):
     assert b"no message history is kept" in offline.cli("history", USER).stderr
 
 
-def with_bytes(members):
-    """The command line repeats each size under the name `bytes`."""
-    return members | ({"bytes": members["octets"]} if "octets" in members else {})
-
-
 def test_api(server):
     trace = send(server, USER, BOB)
     api = Api(server, token(server, scope="read"))
     for query in (f"message={trace}", "messageId=%3Ctea%40example.net%3E", f"sender=example.net&recipient={BOB}&since=1h&limit=1&here"):
         status, answer = api.ask("GET", f"/trace?{query}")
-        assert (status, json.loads(json.dumps(answer), object_hook=with_bytes)) == (200, server.json("trace", trace))
+        assert (status, answer) == (200, server.json("trace", trace))
     assert api.ask("GET", "/trace?until=1h") == (200, {"messages": [], "more": False, "truncated": False, "unanswered": []})
     assert api.status("GET", "/trace") == api.status("GET", "/trace?since=soon") == 400
     others = Api(server, token(server, "others", scope="accounts,server,metrics"))

@@ -164,7 +164,7 @@ def test_extra_fields(server):
     assert users["ida@example.org"]["display_name"] == "Ida Berg"
     assert users["jon@example.org"]["suspended"] and users["jon@example.org"]["quota_bytes"] == "none"
     [quota] = server.json("quota", "show", "ida@example.org")
-    assert (quota["octets_max"], quota["messages_max"]) == (1 << 20, 7)
+    assert (quota["bytes_max"], quota["messages_max"]) == (1 << 20, 7)
     assert not logs_in(server, "kim@example.org", "*")
 
 

@@ -121,7 +121,7 @@ class Scenario:
         unlisted = tables.unlisted(lists, maildrops)
         outrun = tables.outrun(lists, maildrops, self.history.events) if self.has_had_faults() else set()
         if (unlisted or outrun) and all(tables.is_in_doubt(self.history.events, user, held) for user, held in unlisted):
-            found = self.places[0].cli("--json", "solve-message-inconsistencies", "--rate", "0", "--anew", timeout=120).stdout
+            found = self.places[0].cli("--json", "solve-message-inconsistencies", "--rate", "0", "--restart", timeout=120).stdout
             print("completed:", found.decode())
 
     def has_had_faults(self):

@@ -102,6 +102,7 @@ def read_jmap(server, user):
 
 def read_listing(server, command):
     rows = json.loads(server.cli("--json", *command.split()).stdout)
+    rows = [{"octets": row.get("bytes"), **row} for row in rows]  # the recorded releases have the first name
     return sorted(([row[member] for member in LISTINGS[command].split()] for row in rows), key=str)
 
 

@@ -52,7 +52,7 @@ def accepts(account):
 
 
 def listed_limits(server, name):
-    return [(one["messages"], one["octets"]) for one in json.loads(server.cli("--json", "quota", "list").stdout) if one["name"] == name]
+    return [(one["messages"], one["bytes"]) for one in json.loads(server.cli("--json", "quota", "list").stdout) if one["name"] == name]
 
 
 # ---- Limits ----

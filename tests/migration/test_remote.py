@@ -103,7 +103,7 @@ def test_a_second_run_brings_what_changed_and_nothing_else(far, store):
     assert (dry["imported"], dry["present"]) == (3, first["found"])
     second = run_import(store, far)["total"]
     assert (second["imported"], second["present"], second["flagged"]) == (3, first["found"], 4), second
-    assert second["octets"] < first["octets"]
+    assert second["bytes"] < first["bytes"]
     third = run_import(store, far)["total"]
     assert (third["imported"], third["flagged"]) == (0, 0)
     theirs = far.dovecot.state(USER)["INBOX"][2]

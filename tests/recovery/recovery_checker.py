@@ -98,7 +98,7 @@ class Checker:
         self.check_places(account.person, places)
         [usage] = self.machine.ask("quota show", name=account.address)
         sizes = [size for found in messages.values() for _, size in found]
-        require((usage["messages"], usage["octets"]) == (len(sizes), sum(sizes)), 3, "wrong-quota", f"{usage}, but IMAP has {messages}")
+        require((usage["messages"], usage["bytes"]) == (len(sizes), sum(sizes)), 3, "wrong-quota", f"{usage}, but IMAP has {messages}")
         if protocols:
             self.check_pop3(account, messages["INBOX"])
             self.check_jmap(account, set(places))

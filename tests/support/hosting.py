@@ -141,7 +141,7 @@ def check_the_long_user_list(site):
     site.run("shared-mailbox", "create", desk, ann)
     site.run("user", "suspend", amy)
     site.run("user", "leave", ada)
-    size = {one["user"]: one["octets"] for one in site.json("quota", "show", domain)}
+    size = {one["user"]: one["bytes"] for one in site.json("quota", "show", domain)}
     time = site.json("user", "show", ann)["last_login"]["time"]
     rows = [(ada, "closed", 1, size[ada], None), (amy, "suspended", 0, 0, None), (ann, "active", 2, size[ann], time),
             (desk, "shared", 0, 0, None)]
@@ -311,14 +311,14 @@ def check_a_full_domain_needs_attention(site):
     def quota(user):
         return self_service.Page(site.server).sign_in(user, PASSWORD).call("GET", "quota")
 
-    assert (items(), "domain_octets" in quota(ann)) == ([], False)
+    assert (items(), "domain_bytes" in quota(ann)) == ([], False)
     site.run("domain", "set", domain, "--total-bytes", str(used * 1000 // 955))
     until(lambda: items() == [("total-quota", "warning", f"{domain} uses 95% of its total quota")])
     site.run("domain", "set", domain, "--total-bytes", str(used), "--user-limit", "2")
     assert items(domain) == [("total-quota", "warning", f"{domain} has reached its total quota, and gets no mail"),
                              ("user-limit", "notice", f"{domain} has reached its user limit: 2 of 2")]
     assert items("spare.example") == []
-    assert [quota(user)["domain_octets"] for user in (ann, bob)] == [{"used": used, "max": used}, {"used": 0, "max": 3 << 29}]
+    assert [quota(user)["domain_bytes"] for user in (ann, bob)] == [{"used": used, "max": used}, {"used": 0, "max": 3 << 29}]
     assert "domain_messages" not in quota(ann)
 
 

@@ -169,7 +169,7 @@ def check_switch_and_way_back(first, second):
         client.select(b"INBOX")
     second.catch_up()
     # The machines may run different releases, and a newer one has further members.
-    listed = [[(one["id"], one["octets"], one["date"]) for one in side.json("message", "list", ALICE)] for side in (first, second)]
+    listed = [[(one["id"], one["bytes"], one["date"]) for one in side.json("message", "list", ALICE)] for side in (first, second)]
     assert listed[0] == listed[1] != []
 
 

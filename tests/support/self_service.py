@@ -226,7 +226,7 @@ def check_deleted_mail(first, second):
     assert page.call("POST", "deleted/restore", {"messages": [apples, apples]}) == {"restored": 1}
     assert [message["id"] for message in cli(second, "message", "list", user)] == [apples["id"]]
     quota = page.call("GET", "quota")
-    assert (quota["messages"], quota["messages_max"], quota["octets"], quota["octets_max"]) == (1, 1, apples["octets"], "none")
+    assert (quota["messages"], quota["messages_max"], quota["bytes"], quota["bytes_max"]) == (1, 1, apples["bytes"], "none")
 
 
 def check_senders(first, second):

@@ -163,7 +163,7 @@ def test_the_list_of_connections_shows_the_clients_socket(server):
         assert listed["user"] == USER
         assert listed["tls"] is True
         assert listed["address"].endswith(f":{client.sock.getsockname()[1]}")
-        assert listed["octets_in"] > 200
+        assert listed["bytes_in"] > 200
 
 
 @with_sanitizers

@@ -498,7 +498,7 @@ def test_a_get_shows_a_change_made_after_the_query_of_the_same_request(jmap, del
 
 def test_quotas(jmap, deliver, user, servers):
     assert jmap.call("Quota/query")["ids"] == []
-    servers("jmap").cli("quota", "set", user, "--octets", "10M", "--messages", "5")
+    servers("jmap").cli("quota", "set", user, "--bytes", "10M", "--messages", "5")
     state = jmap.call("Quota/get", ids=None)["state"]
     assert jmap.call("Quota/query", sort=[{"property": "name"}], calculateTotal=True)["ids"] == ["messages", "octets"]
     assert jmap.call("Quota/query", filter={"resourceType": "count", "type": "Mail"})["ids"] == ["messages"]

@@ -50,7 +50,7 @@ int ph_account_export_message(const json_t *item, struct ph_export_message *out_
 {
     *out_message = (struct ph_export_message){
         .uid = (uint64_t)ph_json_number(item, "uid"),
-        .octets = (uint64_t)ph_json_number(item, "octets"),
+        .octets = (uint64_t)ph_json_number(item, "bytes"),
         .kept = {.flags = (unsigned)ph_json_number(item, "flags"),
                  .keywords = ph_json_bytes(item, "keywords"),
                  .uidl = ph_json_bytes(item, "uidl")},

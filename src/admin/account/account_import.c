@@ -8,7 +8,7 @@
 json_t *ph_account_import_counts(const struct ph_import_counts *counts)
 {
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "found",
-                     (json_int_t)counts->found, "octets", (json_int_t)counts->octets, "imported",
+                     (json_int_t)counts->found, "bytes", (json_int_t)counts->octets, "imported",
                      (json_int_t)counts->imported, "present", (json_int_t)counts->present, "gone",
                      (json_int_t)counts->gone, "failed", (json_int_t)counts->failed, "verified",
                      (json_int_t)counts->verified, "differing", (json_int_t)counts->differing, "renumbered",
@@ -94,7 +94,7 @@ static int add_candidate(void *ctx, json_t *item, struct ph_error *err)
 {
     struct ph_import_candidates *candidates = ctx;
     struct ph_import_candidate one = {.date_s = json_integer_value(json_object_get(item, "date")),
-                                      .octets = number_of(item, "octets")};
+                                      .octets = number_of(item, "bytes")};
     const char *id = json_string_value(json_object_get(item, "id"));
     if (id == NULL || ph_uuid_parse(ph_bytes_str(id), &one.id) != PH_OK) {
         return ph_fail(err, PH_EINVALID, "the server listed a message without a valid id");

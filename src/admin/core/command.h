@@ -160,9 +160,6 @@ struct ph_cli_option_info {
 };
 extern const struct ph_cli_option_info ph_cli_option_infos[PH_CLI_OPTION_COUNT];
 
-/* The earlier long name of a renamed option, which is still accepted; NULL for the other options. */
-extern const char *const ph_cli_option_old_names[PH_CLI_OPTION_COUNT];
-
 /* Reports whether every command takes OPTION. */
 static inline bool ph_cli_is_common(unsigned option)
 {

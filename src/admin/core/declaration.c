@@ -73,11 +73,6 @@ const struct ph_cli_option_info ph_cli_option_infos[PH_CLI_OPTION_COUNT] = {
 #undef OPTION_INFO
 };
 
-const char *const ph_cli_option_old_names[PH_CLI_OPTION_COUNT] = {
-    [PH_CLI_OCTETS] = "--octets",
-    [PH_CLI_ANEW] = "--anew",
-};
-
 static const struct ph_op_declaration *declaration_at(size_t index)
 {
     return index < COMMAND_COUNT ? &ph_cli_commands[index] : &internal[index - COMMAND_COUNT];

@@ -105,8 +105,8 @@ json_t *ph_backup_state_result(const struct ph_backup_counts *counts, const json
 {
     json_t *result =
         json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "generation", counts->generation, "files",
-                  (json_int_t)counts->files, "octets", (json_int_t)counts->octets, "new_files",
-                  (json_int_t)counts->new_files, "new_octets", (json_int_t)counts->new_octets, "missing",
+                  (json_int_t)counts->files, "bytes", (json_int_t)counts->octets, "new_files",
+                  (json_int_t)counts->new_files, "new_bytes", (json_int_t)counts->new_octets, "missing",
                   (json_int_t)counts->missing, "removed", (json_int_t)counts->removed);
     json_object_update_new(result, json_pack("{s:I, s:I, s:I}", "records", (json_int_t)counts->records,
                                              "damaged", (json_int_t)counts->damaged, "linked_bytes",

@@ -43,7 +43,7 @@ static uint64_t ceiling_of(const struct ph_quota_limits *limits, enum ph_quota_t
 
 static int check_quota(struct check *check, const char *key)
 {
-    static const char *const keys[] = {[PH_QUOTA_MESSAGES] = "messages", [PH_QUOTA_OCTETS] = "octets"};
+    static const char *const keys[] = {[PH_QUOTA_MESSAGES] = "messages", [PH_QUOTA_OCTETS] = "bytes"};
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     struct ph_bytes user = argument(check, key);
     if (ph_bytes_find(user, '@') == user.len) {

@@ -51,7 +51,7 @@ export async function overview() {
     request("GET", "forwarding").then(forwardState, (failure) => failure.message),
   ]);
   return [
-    card(t("Storage"), usage([t("Space"), t("Space of everyone in your domain")], quota.octets, quota.octets_max, quota.domain_octets, octets),
+    card(t("Storage"), usage([t("Space"), t("Space of everyone in your domain")], quota.bytes, quota.bytes_max, quota.domain_bytes, octets),
       usage([t("Messages"), t("Messages of everyone in your domain")], quota.messages, quota.messages_max, quota.domain_messages, (count) => count.toLocaleString(locale()))),
     card(t("Out of office"), paragraph(reply)),
     card(t("Forwarding"), paragraph(forwards)),

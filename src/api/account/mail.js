@@ -69,7 +69,7 @@ function deletedList({ messages, total }, reload) {
   const rows = messages.map((message, index) => element("li", {}, checkbox("message", [
     message.subject || t("(no subject)"),
     element("small", {}, message.from),
-    element("small", {}, t("Deleted from {{folder}} on {{date}}, {{size}}", { folder: message.mailbox, date: dateTime(message.deleted), size: octets(message.octets) })),
+    element("small", {}, t("Deleted from {{folder}} on {{date}}, {{size}}", { folder: message.mailbox, date: dateTime(message.deleted), size: octets(message.bytes) })),
   ], false, index)));
   const list = element("ul", { class: "items" }, rows);
   return form([

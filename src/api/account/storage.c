@@ -15,7 +15,7 @@ enum { LISTED_MAX = 200, SEARCH_BYTES_MAX = 1000 };
 static int add_domain_quota(struct ph_account_call *call)
 {
     static const char *const names[] = {
-        [PH_QUOTA_MESSAGES] = "domain_messages", [PH_QUOTA_OCTETS] = "domain_octets"};
+        [PH_QUOTA_MESSAGES] = "domain_messages", [PH_QUOTA_OCTETS] = "domain_bytes"};
     struct ph_quota total;
     PH_TRY(ph_quota_get_total(call->admin->mailboxes, call->session.user, &total, call->err));
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
@@ -72,7 +72,7 @@ static json_t *describe(struct ph_account_call *call, const struct ph_vault_item
     const struct ph_bytes mailbox =
         ph_mailbox_name_shown(item->mailbox, ph_mailboxes_separator(call->admin->mailboxes), &arena);
     return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o}", "id", id, "deleted", date, "mailbox",
-                     ph_account_string(mailbox), "octets", (json_int_t)item->size, "from",
+                     ph_account_string(mailbox), "bytes", (json_int_t)item->size, "from",
                      ph_account_string(item->from), "subject", ph_account_string(item->subject));
 }
 

@@ -11,7 +11,7 @@ const PERIODS = { never: "No limit", expires: "Until its Expires field" };
 
 const ALL_MAILBOXES = "*";
 
-function estimate({ expired = 0, octets: size = 0, waiting, partial, warning }) {
+function estimate({ expired = 0, bytes: size = 0, waiting, partial, warning }) {
   return [
     paragraph("Nothing has changed yet. With this change, the next daily run deletes ", `${counted(expired, "message")} (${octets(size)}).`),
     waiting > 0 && paragraph(`Later runs delete ${counted(waiting, "old message")} that arrived only recently.`),
@@ -54,7 +54,7 @@ async function preview(context) {
       ["Mailbox", (one) => [one.user, detail(brief(one.mailbox))], "title"],
       ["Rule", (one) => brief(one.rule)],
       ["Deleted now", (one) => number(one.messages), "number"],
-      ["Size", (one) => octets(one.octets), "number"],
+      ["Size", (one) => octets(one.bytes), "number"],
       ["Later", (one) => number(one.waiting), "number"],
     ],
   }), actions(action(context, "retention apply", "Apply now", {

@@ -21,7 +21,7 @@ function cassandra({ nodes, ...values }) {
     ["Requests", (node) => number(node.requests), "number"],
     ["Errors", (node) => number(node.errors), "number"],
     ["Mean time", (node) => milliseconds(node.mean_us), "number"],
-    ["On disk", (node) => (node.disk_octets === undefined ? "" : octets(node.disk_octets)), "number"],
+    ["On disk", (node) => (node.disk_bytes === undefined ? "" : octets(node.disk_bytes)), "number"],
   ], nodes.filter((node) => node.up !== null)), // those of other datacenters are asked there
   facts(Object.entries(values).filter(([, value]) => typeof value !== "object").map(([name, value]) => [capitalized(name.replaceAll("_", " ")), String(value)])));
 }
@@ -31,7 +31,7 @@ export async function store(context) {
   const statements = Object.entries(status.statements ?? {}).sort((one, other) => other[1].total_us - one[1].total_us);
   return [
     heading("Store"),
-    figures([["Engine", status.engine], ["On this machine", octets(status.store_octets ?? 0)], ["Version", status.version]]),
+    figures([["Engine", status.engine], ["On this machine", octets(status.store_bytes ?? 0)], ["Version", status.version]]),
     // GET /session does not list "schema check", which has the same scopes.
     may("backup state") && await schema().catch((problem) => notice("error", `Cannot check the schema: ${problem.message}`)),
     status.cassandra && cassandra(status.cassandra),

@@ -168,13 +168,6 @@ int ph_cli_names(const struct ph_cli_call *call, enum ph_cli_option option, stru
     return PH_OK;
 }
 
-static bool has_long_name(enum ph_cli_option option, struct ph_bytes name)
-{
-    const char *old_name = ph_cli_option_old_names[option];
-    return ph_bytes_eq(name, ph_bytes_str(ph_cli_option_infos[option].name)) ||
-           (old_name != NULL && ph_bytes_eq(name, ph_bytes_str(old_name)));
-}
-
 /* TEXT is "--name", "--name=value", "-n" or "-nvalue"; NEXT the word behind it, or NULL. *OUT_TAKES_NEXT: it was the
  * value. PH_ENOTFOUND: no command has such an option; ERR is not set. */
 static int parse_option(struct ph_cli_call *call, const char *text, const char *next, bool *out_takes_next,
@@ -185,8 +178,9 @@ static int parse_option(struct ph_cli_call *call, const char *text, const char *
     size_t name_len = is_long ? strcspn(text, "=") : 2;
     for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
         const struct ph_cli_option_info *info = &ph_cli_option_infos[i];
-        bool is_it = is_long ? has_long_name(i, ph_bytes_of(text, name_len))
-                             : info->letter != 0 && text[1] == info->letter;
+        bool is_it = is_long
+                         ? ph_bytes_eq(ph_bytes_of(text, name_len), ph_bytes_str(ph_cli_option_infos[i].name))
+                         : info->letter != 0 && text[1] == info->letter;
         if (!is_it) {
             continue;
         }

@@ -278,21 +278,6 @@ static void test_exit_codes(void **state)
     assert_int_equal(ph_cli_exit_code(PH_EDENIED), 77);
 }
 
-static void test_renamed_options_accept_both_names(void **state)
-{
-    (void)state;
-    struct ph_cli_call call;
-    expect_call("denormalize-metadata --restart", &call, "denormalize-metadata");
-    assert_true(ph_cli_has(&call, PH_CLI_ANEW));
-    expect_call("denormalize-metadata --anew", &call, "denormalize-metadata");
-    assert_true(ph_cli_has(&call, PH_CLI_ANEW));
-    expect_call("quota set all --bytes 1M", &call, "quota set");
-    assert_string_equal(call.values[PH_CLI_OCTETS], "1M");
-    expect_call("quota set all --octets=2M", &call, "quota set");
-    assert_string_equal(call.values[PH_CLI_OCTETS], "2M");
-    expect_usage("quota set all --octet 2M", "no such option: --octet");
-}
-
 static void repeated_names_are_kept(void **state)
 {
     (void)state;
@@ -328,7 +313,6 @@ int main(void)
         cmocka_unit_test(test_every_command_has_an_example_that_parses),
         cmocka_unit_test(test_mistakes_get_a_suggestion),
         cmocka_unit_test(test_exit_codes),
-        cmocka_unit_test(test_renamed_options_accept_both_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,14 +23,6 @@ static void print_settings(const struct ph_config *config)
         json_t *value = json_string(config->settings[i].value);
         json_object_set_new(all, config->settings[i].path, value == NULL ? json_null() : value);
     }
-    for (size_t i = 0; i < ph_config_alias_count; i++) {
-        const struct ph_config_alias *entry = &ph_config_aliases[i];
-        char path[128];
-        char alias_path[128];
-        snprintf(path, sizeof path, "%s.%s", entry->section, entry->name);
-        snprintf(alias_path, sizeof alias_path, "%s.%s", entry->section, entry->alias);
-        json_object_set(all, alias_path, json_object_get(all, path));
-    }
     json_dumpf(all, stdout, JSON_INDENT(2));
     fputc('\n', stdout);
 }

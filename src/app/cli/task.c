@@ -98,9 +98,8 @@ static void print_task(const json_t *task)
     json_object_foreach(json_object_get(information, "result"), name, value)
     {
         char *text = json_dumps(value, JSON_ENCODE_ANY);
-        char label[PH_OUTPUT_LABEL_BYTES];
-        ph_terminal_printf(stdout, "%-16s%s\n",
-                           isatty(STDOUT_FILENO) != 0 ? ph_output_label(name, label) : name, text);
+        ph_terminal_printf(stdout, "%-16s%s\n", isatty(STDOUT_FILENO) != 0 ? ph_output_label(name) : name,
+                           text);
         free(text);
     }
     print_findings(information);

@@ -285,7 +285,6 @@ static void complete_section(struct ph_config_document *document, const struct p
 {
     for (size_t i = 0; i < section->key_count; i++) {
         const struct ph_config_key *key = &section->keys[i];
-        ph_config_node_rename(document, node, ph_config_key_preferred_name(section, key), key->name);
         int value = ph_config_node_get(document, node, key->name);
         if (key->inner == NULL) {
             if (value == 0) {

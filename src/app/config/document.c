@@ -122,25 +122,6 @@ void ph_config_node_put(struct ph_config_document *document, int mapping, const 
     }
 }
 
-void ph_config_node_rename(struct ph_config_document *document, int mapping, const char *from, const char *to)
-{
-    if (strcmp(from, to) == 0) {
-        return;
-    }
-    const yaml_node_t *node = ph_config_node(document, mapping);
-    for (yaml_node_pair_t *pair = node->data.mapping.pairs.start; pair < node->data.mapping.pairs.top;
-         pair++) {
-        if (ph_config_node(document, pair->key)->type == YAML_SCALAR_NODE &&
-            ph_bytes_eq(ph_config_node_text(document, pair->key), ph_bytes_str(from))) {
-            /* Adding a node may move NODE, but not its array of pairs. */
-            yaml_mark_t position = ph_config_node(document, pair->key)->start_mark;
-            pair->key = ph_config_node_add_text(document, ph_bytes_str(to));
-            yaml_document_get_node(&document->yaml, pair->key)->start_mark = position;
-            return;
-        }
-    }
-}
-
 void ph_config_node_push(struct ph_config_document *document, int sequence, int value)
 {
     if (yaml_document_append_sequence_item(&document->yaml, sequence, value) == 0) {
@@ -400,12 +381,7 @@ void ph_config_document_override(struct ph_config_document *document, const char
             int node = is_text ? ph_config_node_add_text(document, ph_bytes_str(value))
                                : add_structure(document, path, value);
             if (node != 0) {
-                /* Replace the file's value under either name, and keep the name given here for error messages. */
-                const char *alias = ph_config_key_preferred_name(section, key);
-                bool is_alias = ph_bytes_eq(name, ph_bytes_str(alias));
-                const char *given = is_alias ? alias : key->name;
-                ph_config_node_rename(document, mapping, is_alias ? key->name : alias, given);
-                ph_config_node_put(document, mapping, given, node);
+                ph_config_node_put(document, mapping, key->name, node);
             }
             break;
         }

@@ -52,9 +52,6 @@ int ph_config_node_add_text(struct ph_config_document *document, struct ph_bytes
 int ph_config_node_add_mapping(struct ph_config_document *document);
 int ph_config_node_add_sequence(struct ph_config_document *document);
 void ph_config_node_put(struct ph_config_document *document, int mapping, const char *key, int value);
-/* Renames the key FROM of MAPPING to TO, if it is present. */
-void ph_config_node_rename(struct ph_config_document *document, int mapping, const char *from,
-                           const char *to);
 void ph_config_node_push(struct ph_config_document *document, int sequence, int value);
 
 #endif

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/config/table.h"
 
-#include <string.h>
-
 #include "app/config/config.h"
 
 #define CHOICE_TEXT(name, text) text,
@@ -64,30 +62,11 @@ enum { RESTART, LIVE };
 
 const struct ph_config_section *const ph_config_table = &section_root;
 
-const struct ph_config_alias ph_config_aliases[] = {
-    {"quota", "octets", "bytes"},
-    {"imap", "news_seconds", "poll_seconds"},
-};
-const size_t ph_config_alias_count = sizeof ph_config_aliases / sizeof ph_config_aliases[0];
-
-const char *ph_config_key_preferred_name(const struct ph_config_section *section,
-                                         const struct ph_config_key *key)
-{
-    for (size_t i = 0; i < ph_config_alias_count; i++) {
-        const struct ph_config_alias *entry = &ph_config_aliases[i];
-        if (strcmp(entry->section, section->name) == 0 && strcmp(entry->name, key->name) == 0) {
-            return entry->alias;
-        }
-    }
-    return key->name;
-}
-
 const struct ph_config_key *ph_config_key_find(const struct ph_config_section *section, struct ph_bytes name)
 {
     for (size_t i = 0; i < section->key_count; i++) {
         const struct ph_config_key *key = &section->keys[i];
-        if (ph_bytes_eq(name, ph_bytes_str(key->name)) ||
-            ph_bytes_eq(name, ph_bytes_str(ph_config_key_preferred_name(section, key)))) {
+        if (ph_bytes_eq(name, ph_bytes_str(key->name))) {
             return key;
         }
     }

@@ -80,20 +80,7 @@ struct ph_config_section {
 /* The whole file. */
 extern const struct ph_config_section *const ph_config_table;
 
-/* A second name for a key. The documentation uses the alias; the structs and the log use the name in config.def. */
-struct ph_config_alias {
-    const char *section; /* a top-level section */
-    const char *name;
-    const char *alias;
-};
-extern const struct ph_config_alias ph_config_aliases[];
-extern const size_t ph_config_alias_count;
-
-/* Returns the alias of KEY, or its name if it has none. */
-const char *ph_config_key_preferred_name(const struct ph_config_section *section,
-                                         const struct ph_config_key *key);
-
-/* Finds a key by its name or its alias. Returns NULL if SECTION has no such key. */
+/* Returns NULL if SECTION has no such key. */
 const struct ph_config_key *ph_config_key_find(const struct ph_config_section *section, struct ph_bytes name);
 
 #endif

@@ -14,8 +14,7 @@ static void offer_keys(struct ph_suggestion *suggestion, const struct ph_config_
     for (size_t i = 0; i < section->key_count; i++) {
         const struct ph_config_key *key = &section->keys[i];
         char path[PH_SUGGESTION_BYTES];
-        (void)snprintf(path, sizeof path, "%.60s%s%.60s", prefix, prefix[0] == '\0' ? "" : ".",
-                       ph_config_key_preferred_name(section, key));
+        (void)snprintf(path, sizeof path, "%.60s%s%.60s", prefix, prefix[0] == '\0' ? "" : ".", key->name);
         ph_suggestion_offer(suggestion, ph_bytes_str(path));
         if (is_deep && key->type == PH_CONFIG_TYPE_INSIDE) {
             offer_keys(suggestion, key->inner, path, true);
@@ -50,8 +49,7 @@ void ph_config_unknown_key(struct ph_config_document *document, const struct ph_
     }
     struct ph_buf known = PH_BUF(1024);
     for (size_t i = 0; i < section->key_count; i++) {
-        ph_buf_printf(&known, "%s%s", i == 0 ? "" : ", ",
-                      ph_config_key_preferred_name(section, &section->keys[i]));
+        ph_buf_printf(&known, "%s%s", i == 0 ? "" : ", ", section->keys[i].name);
     }
     ph_config_document_problem(document, node, path, "no such key; expected one of %s", ph_buf_cstr(&known));
     ph_buf_fini(&known);

@@ -595,7 +595,7 @@ static json_t *nodes(struct ph_db *db)
                       "total_us", (json_int_t)list[i].total_us, "mean_us",
                       (json_int_t)(list[i].requests == 0 ? 0 : list[i].total_us / list[i].requests)));
         if (ph_cassandra_disk_octets(db, list[i].address, &octets)) {
-            json_object_set_new(json_array_get(all, i), "disk_octets", json_integer((json_int_t)octets));
+            json_object_set_new(json_array_get(all, i), "disk_bytes", json_integer((json_int_t)octets));
         }
     }
     free(list);

@@ -304,7 +304,7 @@ static int compare_numbers(const void *one, const void *other)
 static struct ph_quota_options quota(const struct ph_layers *layers)
 {
     const struct ph_config_quota *config = &layers->config->root->quota;
-    struct ph_quota_options options = {.messages_max = config->messages, .octets_max = config->octets};
+    struct ph_quota_options options = {.messages_max = config->messages, .octets_max = config->bytes};
     for (unsigned i = 0; i < config->warnings_count && i < PH_QUOTA_WARNINGS_MAX; i++) {
         options.warnings[options.warning_count++] = (unsigned)strtoul(config->warnings[i], NULL, 10);
     }
@@ -380,7 +380,7 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
         .row_cache_bytes = layers->config->root->imap.row_cache_bytes,
         .text_index_path = layers->config->root->store.text_index ? text_index : NULL,
         .text_index_percent = layers->config->root->store.text_index_percent,
-        .news_interval_ms = layers->config->root->imap.news_seconds * 1000U,
+        .news_interval_ms = layers->config->root->imap.poll_seconds * 1000U,
         .shares_with_anyone = layers->config->root->imap.share_with_anyone,
         .history = layers->history,
         .has_vault = layers->config->root->vault.days > 0,

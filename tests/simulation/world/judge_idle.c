@@ -2,7 +2,7 @@
 /* Checks that a client in IDLE hears of new and deleted mail in time, whichever server made the change. */
 #include "simulation/world/clients.h"
 
-#define POLLED (12 * SIM_SECOND) /* imap.news_seconds, and the assignment of UIDs */
+#define POLLED (12 * SIM_SECOND) /* imap.poll_seconds, and the assignment of UIDs */
 #define NOTIFIED (3 * SIM_SECOND)
 #define PEERS_FOUND (70 * SIM_SECOND) /* after a start or a fault */
 enum { CROSSINGS = 50 };              /* of the link, while other sessions compete for the mailbox */

@@ -58,8 +58,7 @@ static json_t *limit(uint64_t max)
 static int read_limit(struct ph_operation *op, enum ph_quota_type type, json_t *wanted, uint64_t *out_max)
 {
     struct ph_bytes text = {0};
-    const int result =
-        ph_op_text_or(op, type == PH_QUOTA_OCTETS ? "octets" : "messages", PH_BYTES(""), &text);
+    const int result = ph_op_text_or(op, type == PH_QUOTA_OCTETS ? "bytes" : "messages", PH_BYTES(""), &text);
     const bool is_default = ph_bytes_eq(text, PH_BYTES("default"));
     if (result != PH_OK || text.len == 0) {
         return result;
@@ -152,14 +151,14 @@ static int each_limit(const struct ph_quota_limit_row *row, void *ctx)
         result = put_item(listing);
     }
     if (listing->item == NULL) {
-        listing->item = json_pack("{s:O, s:s, s:s, s:s}", "name", name, "messages", "default", "octets",
+        listing->item = json_pack("{s:O, s:s, s:s, s:s}", "name", name, "messages", "default", "bytes",
                                   "default", "author", ph_author_name(PH_AUTHOR_CUSTOMER));
     }
     if (is_of_site(listing->op, row)) {
         json_object_set_new(listing->item, "author", json_string(ph_author_name(PH_AUTHOR_SITE)));
     }
     json_decref(name);
-    json_object_set_new(listing->item, row->type == PH_QUOTA_MESSAGES ? "messages" : "octets",
+    json_object_set_new(listing->item, row->type == PH_QUOTA_MESSAGES ? "messages" : "bytes",
                         limit(row->max));
     return result;
 }
@@ -180,7 +179,7 @@ int ph_op_quota_list(struct ph_operation *op)
 static json_t *limits_of(const struct ph_quota_limits *limits)
 {
     json_t *all = json_object();
-    static const char *const keys[] = {[PH_QUOTA_MESSAGES] = "messages", [PH_QUOTA_OCTETS] = "octets"};
+    static const char *const keys[] = {[PH_QUOTA_MESSAGES] = "messages", [PH_QUOTA_OCTETS] = "bytes"};
     for (unsigned i = 0; i < PH_QUOTA_TYPE_COUNT; i++) {
         json_object_set_new(all, keys[i], limits->is_set[i] ? limit(limits->max[i]) : json_null());
     }
@@ -220,7 +219,7 @@ json_t *ph_op_quota_item(struct ph_bytes user, const struct ph_quota *quota)
 {
     return json_pack("{s:o, s:I, s:o, s:I, s:o, s:i}", "user", ph_op_string(user), "messages",
                      (json_int_t)quota->usage.messages, "messages_max", limit(quota->max[PH_QUOTA_MESSAGES]),
-                     "octets", (json_int_t)quota->usage.octets, "octets_max",
+                     "bytes", (json_int_t)quota->usage.octets, "bytes_max",
                      limit(quota->max[PH_QUOTA_OCTETS]), "percent", (int)ph_quota_percent(quota));
 }
 

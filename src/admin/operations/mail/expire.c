@@ -15,7 +15,7 @@ static int found(const struct ph_expire_found *found, void *ctx, struct ph_error
 {
     json_t *item = json_pack("{s:o, s:o, s:I, s:I}", "user", ph_op_string(found->user), "mailbox",
                              ph_op_mailbox_string(ctx, found->mailbox), "messages",
-                             (json_int_t)found->messages, "octets", (json_int_t)found->octets);
+                             (json_int_t)found->messages, "bytes", (json_int_t)found->octets);
     (void)err;
     if (found->rule != NULL) {
         json_object_set_new(item, "waiting", json_integer((json_int_t)found->waiting));
@@ -42,7 +42,7 @@ static void missed_trash(const struct ph_mailbox *mailbox, uint64_t earlier, voi
 static json_t *figures(const struct ph_expire_counts *counts)
 {
     return json_pack("{s:I, s:I, s:I, s:I, s:I}", "users", (json_int_t)counts->users, "messages",
-                     (json_int_t)counts->messages, "expired", (json_int_t)counts->expired, "octets",
+                     (json_int_t)counts->messages, "expired", (json_int_t)counts->expired, "bytes",
                      (json_int_t)counts->octets, "waiting", (json_int_t)counts->waiting);
 }
 

@@ -193,7 +193,7 @@ static int send_content(struct ph_operation *op, const struct ph_mailbox *mailbo
     }
     json_t *item =
         json_pack("{s:I, s:s, s:I, s:I, s:o, s:o, s:I, s:I}", "uid", (json_int_t)message->uid, "id", id,
-                  "octets", (json_int_t)reader.size, "flags", (json_int_t)message->kept.flags, "keywords",
+                  "bytes", (json_int_t)reader.size, "flags", (json_int_t)message->kept.flags, "keywords",
                   ph_op_string(message->kept.keywords), "uidl", ph_op_string(uidl), "date",
                   (json_int_t)message->internal_date_ms, "saved", (json_int_t)message->save_date_ms);
     if (is_head) {

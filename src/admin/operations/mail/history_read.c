@@ -190,6 +190,9 @@ static int read_line(struct reader *reader, const char *text, size_t len)
     json_t *messages = json_incref(json_object_get(event, "messages"));
     json_object_del(event, "messages");
     json_object_del(event, "level");
+    /* The log calls a size "octets", and every answer calls it "bytes". */
+    json_object_set(event, "bytes", json_object_get(event, "octets"));
+    json_object_del(event, "octets");
     show_mailbox(reader->op, event, "mailbox");
     show_mailbox(reader->op, event, "to_mailbox");
     int result = PH_OK;

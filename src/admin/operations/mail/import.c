@@ -159,7 +159,7 @@ static int send_candidate(void *ctx, const struct ph_import_candidate *candidate
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&candidate->id, id);
     return ph_op_item(ctx, json_pack("{s:s, s:I, s:I}", "id", id, "date", (json_int_t)candidate->date_s,
-                                     "octets", (json_int_t)candidate->octets));
+                                     "bytes", (json_int_t)candidate->octets));
 }
 
 /* A message that keeps its UID has that as the key of its row, so two imports into one mailbox would overwrite each other's rows. In a

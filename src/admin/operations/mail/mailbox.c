@@ -69,7 +69,7 @@ static int each_mailbox(const struct ph_mailbox *mailbox, void *ctx)
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&mailbox->id, id);
     return ph_op_item(op, json_pack("{s:o, s:I, s:I, s:s}", "name", ph_op_mailbox_string(op, mailbox->name),
-                                    "messages", (json_int_t)counts.messages, "octets",
+                                    "messages", (json_int_t)counts.messages, "bytes",
                                     (json_int_t)counts.octets, "id", id));
 }
 
@@ -150,7 +150,7 @@ int ph_op_mailbox_status(struct ph_operation *op)
             ph_message_list(op->admin->mailboxes, &administrator, &mailbox, count_message, &counts, op->err);
     }
     json_object_update_new(op->result, json_pack("{s:I, s:I, s:o}", "messages", (json_int_t)counts.messages,
-                                                 "octets", (json_int_t)counts.octets, "unseen",
+                                                 "bytes", (json_int_t)counts.octets, "unseen",
                                                  has_view ? json_integer(status.unseen) : json_null()));
     return result;
 }
@@ -159,7 +159,7 @@ static json_t *item_of(const struct ph_message *message)
 {
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&message->id, id);
-    return json_pack("{s:s, s:I, s:o}", "id", id, "octets", (json_int_t)message->size, "date",
+    return json_pack("{s:s, s:I, s:o}", "id", id, "bytes", (json_int_t)message->size, "date",
                      ph_op_date(message->internal_date_ms));
 }
 

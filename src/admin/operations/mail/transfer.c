@@ -33,7 +33,7 @@ struct transfer {
 
 static json_t *figures(uint64_t messages, uint64_t octets)
 {
-    return json_pack("{s:I, s:I}", "messages", (json_int_t)messages, "octets", (json_int_t)octets);
+    return json_pack("{s:I, s:I}", "messages", (json_int_t)messages, "bytes", (json_int_t)octets);
 }
 
 /* Whoever asked sees how far it is, before the store is asked for more. */

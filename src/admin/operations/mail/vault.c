@@ -115,7 +115,7 @@ static int each_item(const struct ph_vault_item *item, void *ctx)
     return ph_op_item(search->op,
                       json_pack("{s:s, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "id", id, "deleted",
                                 ph_op_date(item->deleted_ms), "delivered", ph_op_date(item->internal_date_ms),
-                                "mailbox", ph_op_mailbox_string(search->op, item->mailbox), "octets",
+                                "mailbox", ph_op_mailbox_string(search->op, item->mailbox), "bytes",
                                 (json_int_t)item->size, "from", ph_op_string(item->from), "sender",
                                 sender_of(item), "recipients", recipients_of(item), "subject",
                                 ph_op_string(item->subject)));

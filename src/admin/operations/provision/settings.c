@@ -69,7 +69,7 @@ struct ph_provision_settings ph_provision_settings_of(struct ph_operation *op, e
                                                     type == PH_OP_TEXT ? "default" : "none", i});
         }
     }
-    add(&all, (struct ph_provision_setting){"quota_bytes", "quota set", "octets", PH_OP_SIZE, "default", -1});
+    add(&all, (struct ph_provision_setting){"quota_bytes", "quota set", "bytes", PH_OP_SIZE, "default", -1});
     add(&all, (struct ph_provision_setting){"quota_messages", "quota set", "messages", PH_OP_NUMBER,
                                             "default", -1});
     if (scope == PH_QUOTA_USER) {

@@ -42,9 +42,9 @@ static json_t *item_of(const struct ph_connection *connection, const json_t *sup
         "{s:I, s:s, s:s, s:o, s:b, s:s, s:o, s:o, s:o, s:O*}", "id", (json_int_t)connection->id, "protocol",
         connection->protocol, "address", address, "user", ph_op_string(ph_bytes_str(connection->user)), "tls",
         (int)connection->has_tls, "since", since, "idle_seconds",
-        number_or_null(connection->idle_ms < 0 ? -1 : connection->idle_ms / 1000), "octets_in",
-        number_or_null(connection->octets_in), "octets_out", number_or_null(connection->octets_out),
-        "support", json_object_getn(support, (const char *)&connection->id, sizeof connection->id));
+        number_or_null(connection->idle_ms < 0 ? -1 : connection->idle_ms / 1000), "bytes_in",
+        number_or_null(connection->octets_in), "bytes_out", number_or_null(connection->octets_out), "support",
+        json_object_getn(support, (const char *)&connection->id, sizeof connection->id));
 }
 
 /* The canonical address, or "" where KEY is not given. Of a user that was removed there may still be sessions. */

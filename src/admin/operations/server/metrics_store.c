@@ -144,7 +144,7 @@ void ph_scrape_nodes(struct ph_scrape *scrape, enum ph_metric metric)
 {
     static const char *const keys[PH_METRIC_COUNT] = {
         [PH_METRIC_NODE_UP] = "up",
-        [PH_METRIC_NODE_DISK] = "disk_octets",
+        [PH_METRIC_NODE_DISK] = "disk_bytes",
         [PH_METRIC_NODE_REQUESTS] = "requests",
         [PH_METRIC_NODE_ERRORS] = "errors",
         [PH_METRIC_NODE_TIME] = "total_us",

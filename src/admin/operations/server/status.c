@@ -54,7 +54,7 @@ static json_t *content(struct ph_blob_store *blobs)
         return json_null();
     }
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b}", "segments", (json_int_t)stats.segments,
-                     "octets", (json_int_t)stats.octets, "live_octets", (json_int_t)stats.live_octets,
+                     "bytes", (json_int_t)stats.octets, "live_bytes", (json_int_t)stats.live_octets,
                      "kept_segments", (json_int_t)stats.kept_segments, "away_segments",
                      (json_int_t)stats.away_segments, "removed_lost", (json_int_t)stats.removed_lost,
                      "compacted", (json_int_t)stats.compacted, "is_broken", (int)stats.is_broken);
@@ -121,7 +121,7 @@ int ph_op_status(struct ph_operation *op)
     json_object_set_new(op->result, "version", json_string(admin->version));
     json_object_set_new(op->result, "engine", json_string(admin->engine));
     json_object_set_new(op->result, "data_dir", json_string(admin->data_dir));
-    json_object_set_new(op->result, "store_octets",
+    json_object_set_new(op->result, "store_bytes",
                         json_integer((json_int_t)ph_op_tree_bytes(admin->data_dir)));
     if (admin->master_key != NULL) {
         json_object_set_new(op->result, "encryption_key", json_string(admin->master_key->fingerprint));

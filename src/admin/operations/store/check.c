@@ -64,7 +64,7 @@ static int found(const struct ph_check_finding *finding, void *ctx, struct ph_er
 static json_t *figures(const struct ph_check_counts *counts)
 {
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "mailboxes", (json_int_t)counts->mailboxes, "messages",
-                     (json_int_t)counts->messages, "contents", (json_int_t)counts->contents, "octets",
+                     (json_int_t)counts->messages, "contents", (json_int_t)counts->contents, "bytes",
                      (json_int_t)counts->octets, "found", (json_int_t)counts->found, "repaired",
                      (json_int_t)counts->repaired);
 }

@@ -42,7 +42,7 @@ static int report_progress(const struct ph_check_counts *counts, void *ctx, stru
         return PH_OK;
     }
     const struct ph_op_progress progress = {.figures =
-                                                json_pack("{s:I}", "octets", (json_int_t)counts->octets)};
+                                                json_pack("{s:I}", "bytes", (json_int_t)counts->octets)};
     return ph_op_went_on(op, &progress);
 }
 

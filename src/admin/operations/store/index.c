@@ -20,7 +20,7 @@ static json_t *figures(const struct ph_text_index_stats *stats)
                      : stats->waiting > 0 ? "working"
                                           : "ready",
                      "mailboxes", (json_int_t)stats->mailboxes, "messages", (json_int_t)stats->messages,
-                     "octets", (json_int_t)stats->octets, "waiting", (json_int_t)stats->waiting, "made",
+                     "bytes", (json_int_t)stats->octets, "waiting", (json_int_t)stats->waiting, "made",
                      (json_int_t)stats->made, "cpu_ms", (json_int_t)(stats->cpu_us / 1000));
 }
 

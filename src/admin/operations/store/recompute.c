@@ -26,7 +26,7 @@ struct recomputing {
 static json_t *figures(const struct recomputing *r)
 {
     return json_pack("{s:I, s:I, s:I, s:I}", "users", (json_int_t)r->users, "messages",
-                     (json_int_t)r->usage.messages, "octets", (json_int_t)r->usage.octets, "over",
+                     (json_int_t)r->usage.messages, "bytes", (json_int_t)r->usage.octets, "over",
                      (json_int_t)r->over);
 }
 

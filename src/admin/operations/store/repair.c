@@ -349,7 +349,7 @@ int ph_op_check_keyspace(struct ph_operation *op)
     const bool recounts = !job.options.is_dry_run && ph_counts_are_stored(op->admin->mailboxes);
     job.repair_count += recounts ? 1 : 0;
     json_object_update_new(op->result, json_pack("{s:i, s:i, s:i, s:i}", "mailboxes", 0, "messages", 0,
-                                                 "contents", 0, "octets", 0));
+                                                 "contents", 0, "bytes", 0));
     for (size_t i = 0; ph_repairs[i] != NULL; i++) {
         PH_TRY(applies(&job, ph_repairs[i]) ? job_run(&job, ph_repairs[i]) : PH_OK);
     }

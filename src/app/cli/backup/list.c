@@ -36,7 +36,7 @@ void ph_cli_backup_print_counts(const struct ph_cli_call *call, const struct ph_
 {
     if (ph_cli_has(call, PH_CLI_JSON)) {
         json_auto_t *all = json_pack("{s:s, s:I, s:I, s:I}", "generation", counts->generation, "files",
-                                     (json_int_t)counts->files, "octets", (json_int_t)counts->octets,
+                                     (json_int_t)counts->files, "bytes", (json_int_t)counts->octets,
                                      "missing", (json_int_t)counts->missing);
         json_object_update(all, more);
         ph_output_json(all);
@@ -66,10 +66,9 @@ void ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
     json_object_foreach(figures, name, value)
     {
         if (json_is_integer(value)) {
-            char label[PH_OUTPUT_LABEL_BYTES];
             const bool is_terminal = isatty(STDOUT_FILENO) != 0;
-            printf("%-13s %lld%s\n", is_terminal ? ph_output_label(name, label) : name,
-                   json_integer_value(value), is_terminal ? ph_readable_suffix(name, value).text : "");
+            printf("%-13s %lld%s\n", is_terminal ? ph_output_label(name) : name, json_integer_value(value),
+                   is_terminal ? ph_readable_suffix(name, value).text : "");
         } else if (strcmp(name, "generation") == 0) {
             printf("%-13s %s\n", name, ph_json_text_or_empty(figures, name));
         }
@@ -162,7 +161,7 @@ static void add_summary(json_t *item, json_t *manifest)
             days += ph_bytes_starts(ph_bytes_str(ph_json_text_or_empty(entry, "as")), PH_BYTES("history/"));
         }
     }
-    json_object_update_new(item, json_pack("{s:I, s:I, s:I, s:I, s:b, s:[], s:[]}", "files", files, "octets",
+    json_object_update_new(item, json_pack("{s:I, s:I, s:I, s:I, s:b, s:[], s:[]}", "files", files, "bytes",
                                            bytes, "history_days", days, "missing",
                                            (json_int_t)json_array_size(json_object_get(manifest, "missing")),
                                            "copy", json_is_true(json_object_get(manifest, "copy")),
@@ -212,7 +211,7 @@ static void print_item(const json_t *item)
     }
     const json_t *selection = json_object_get(item, "selection");
     PH_LOCAL_HEAP char *names = json_dumps(selection, JSON_COMPACT);
-    printf("%lld bytes  ", ph_json_number(item, "octets"));
+    printf("%lld bytes  ", ph_json_number(item, "bytes"));
     print_text(names == NULL ? "whole store" : "only ", names == NULL ? "" : names);
     printf(", site files: %zu, days of history: %lld", json_array_size(json_object_get(item, "site_files")),
            ph_json_number(item, "history_days"));

@@ -159,14 +159,10 @@ static void section_markdown(const struct ph_config_section *section, const char
         char fallback[128] = "";
         describe_value(key, value, sizeof value);
         describe_default(key, fallback, sizeof fallback);
-        const char *name = ph_config_key_preferred_name(section, key);
-        printf("| `%s` | ", name);
+        printf("| `%s` | ", key->name);
         cell(value);
         printf(" | %s | ", fallback);
         cell(key->doc == NULL ? key->inner->doc : key->doc);
-        if (name != key->name) {
-            printf(" Also accepted as `%s`.", key->name);
-        }
         printf("%s |\n", key->is_live ? " *(reload)*" : "");
     }
 }
@@ -183,17 +179,13 @@ static void section_man(const struct ph_config_section *section, const char *pat
         describe_value(key, value, sizeof value);
         describe_default(key, fallback, sizeof fallback);
         printf(".TP\n\\fB");
-        const char *name = ph_config_key_preferred_name(section, key);
-        roff(name);
+        roff(key->name);
         printf("\\fR: ");
         roff(value);
         printf(" (");
         roff(fallback);
         printf("%s)\n", key->is_live ? "; reload" : "");
         roff_line(key->doc == NULL ? key->inner->doc : key->doc);
-        if (name != key->name) {
-            printf("Also accepted as \\fB%s\\fR.\n", key->name);
-        }
     }
 }
 
@@ -215,10 +207,6 @@ static void option_man(const struct ph_op_declaration *command, enum ph_cli_opti
     }
     printf("\\fB");
     roff(info->name);
-    if (ph_cli_option_old_names[option] != NULL) {
-        printf("\\fR, \\fB");
-        roff(ph_cli_option_old_names[option]);
-    }
     printf("\\fR");
     if (info->value != NULL) {
         printf(" \\fI");
@@ -293,9 +281,6 @@ static void options_markdown_of(const struct ph_op_declaration *command)
         printf("`%s%s%s` | ", info->name, info->value == NULL ? "" : " ",
                info->value == NULL ? "" : info->value);
         cell(ph_help_option_text(command, i));
-        if (ph_cli_option_old_names[i] != NULL) {
-            printf("; also accepted as `%s`", ph_cli_option_old_names[i]);
-        }
         printf("%s |\n", ph_cli_requires(command, i) ? "; required" : "");
     }
 }

@@ -86,9 +86,6 @@ static void print_option(const struct page *page, const struct ph_op_declaration
     const struct ph_cli_option_info *info = &ph_cli_option_infos[option];
     int used = info->letter == 0 ? fprintf(page->out, "      %s", info->name)
                                  : fprintf(page->out, "  -%c, %s", info->letter, info->name);
-    if (ph_cli_option_old_names[option] != NULL) {
-        used += fprintf(page->out, ", %s", ph_cli_option_old_names[option]);
-    }
     used += info->value == NULL ? 0 : fprintf(page->out, " %s", info->value);
     PH_LOCAL_BUF(text, SIZE_MAX / 2);
     const char *alias = command == NULL ? NULL : ph_cli_alias_of(command, option);

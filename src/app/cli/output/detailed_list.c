@@ -13,7 +13,7 @@ int ph_cli_detailed_list(const struct ph_cli_call *call)
     *inner = *call;
     inner->command = &command;
     const bool is_for_people = isatty(STDOUT_FILENO) != 0 && !ph_cli_has(call, PH_CLI_JSON);
-    const bool lacks_size = !ph_bytes_has_word(ph_bytes_str(command.columns), PH_BYTES("octets"));
+    const bool lacks_size = !ph_bytes_has_word(ph_bytes_str(command.columns), PH_BYTES("bytes"));
     if (ph_cli_has(call, command.details.option) ||
         (command.details.is_default_on_terminal && is_for_people) ||
         (ph_cli_has(call, PH_CLI_LARGEST) && lacks_size)) {

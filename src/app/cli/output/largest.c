@@ -14,7 +14,7 @@ size_t ph_largest_count(const struct ph_cli_call *call)
 
 static long long size_of(const json_t *item)
 {
-    return ph_json_number(item, json_object_get(item, "bytes") != NULL ? "bytes" : "octets");
+    return ph_json_number(item, "bytes");
 }
 
 void ph_largest_add(json_t *largest, size_t count, json_t *item)

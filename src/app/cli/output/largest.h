@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* --largest: the items of a list that have the most "bytes" or "octets". */
+/* --largest: the items of a list that have the most "bytes". */
 #ifndef PH_APP_CLI_LARGEST_H
 #define PH_APP_CLI_LARGEST_H
 

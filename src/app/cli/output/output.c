@@ -57,50 +57,16 @@ static size_t json_flags(const struct ph_output *output)
                : 0;
 }
 
-/* ---- Released names and values that a terminal shows in plainer words ---- */
+/* ---- Names and values that a terminal shows in plainer words ---- */
 
-const char *ph_output_label(const char *name, char space[PH_OUTPUT_LABEL_BYTES])
+const char *ph_output_label(const char *name)
 {
-    const char *octets = strstr(name, "octets");
-    if (octets == NULL) {
-        return strcmp(name, "made") == 0 ? "indexed" : name;
-    }
-    (void)snprintf(space, PH_OUTPUT_LABEL_BYTES, "%.*sbytes%s", (int)(octets - name), name,
-                   octets + strlen("octets"));
-    return space;
-}
-
-/* NOLINTNEXTLINE(misc-no-recursion): the JSON parser limits the depth */
-static void add_byte_names(json_t *value)
-{
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        add_byte_names(json_array_get(value, i));
-    }
-    const char *name = NULL;
-    json_t *member = NULL;
-    json_object_foreach(value, name, member)
-    {
-        char label[PH_OUTPUT_LABEL_BYTES];
-        if (json_is_object(member) || json_is_array(member)) {
-            add_byte_names(member);
-        } else if (strstr(name, "octets") != NULL &&
-                   strpbrk(name, "@./") == NULL && /* not an address or a path */
-                   json_object_get(value, ph_output_label(name, label)) == NULL) {
-            json_object_set(value, label, member);
-        }
-    }
-}
-
-static void dump_json(FILE *out, const json_t *value, size_t flags)
-{
-    json_auto_t *copy = json_deep_copy(value);
-    add_byte_names(copy);
-    json_dumpf(copy, out, flags);
+    return strcmp(name, "made") == 0 ? "indexed" : name;
 }
 
 void ph_output_json(const json_t *value)
 {
-    dump_json(stdout, value, JSON_INDENT(2));
+    json_dumpf(value, stdout, JSON_INDENT(2));
     putchar('\n');
 }
 
@@ -178,8 +144,7 @@ static int print_progress(void *ctx, json_t *report, struct ph_error *err)
     output->has_progress = true;
     json_object_foreach(json_object_get(report, "progress"), name, value)
     {
-        char label[PH_OUTPUT_LABEL_BYTES];
-        fprintf(stderr, "%s %lld  ", ph_output_label(name, label), (long long)json_integer_value(value));
+        fprintf(stderr, "%s %lld  ", ph_output_label(name), (long long)json_integer_value(value));
     }
     return PH_OK;
 }
@@ -200,7 +165,7 @@ static int print_item(void *ctx, json_t *item, struct ph_error *err)
     }
     if (is_json(output)) {
         fputs(output->count == 0 ? "[\n" : ",\n", output->out);
-        dump_json(output->out, item, JSON_COMPACT | json_flags(output));
+        json_dumpf(item, output->out, JSON_COMPACT | json_flags(output));
     } else if (output->is_mailq) {
         ph_output_queue_entry(output->out, item, output->count == 0);
     } else if (output->call->command->output == PH_CLI_OUTPUT_QUEUE) {
@@ -243,12 +208,13 @@ void ph_output_cell(FILE *out, const char *text, int width, bool is_last)
     }
 }
 
-static void write_title(struct ph_bytes key, char out[PH_OUTPUT_LABEL_BYTES])
+enum { TITLE_BYTES = 48 };
+
+static void write_title(struct ph_bytes key, char out[TITLE_BYTES])
 {
-    char name[PH_OUTPUT_LABEL_BYTES];
-    char label[PH_OUTPUT_LABEL_BYTES];
+    char name[TITLE_BYTES];
     (void)snprintf(name, sizeof name, "%.*s", (int)key.len, (const char *)key.ptr);
-    (void)snprintf(out, PH_OUTPUT_LABEL_BYTES, "%s", ph_output_label(name, label));
+    (void)snprintf(out, TITLE_BYTES, "%s", ph_output_label(name));
     for (char *at = out; *at != '\0'; at++) {
         *at = (char)(*at >= 'a' && *at <= 'z' ? *at - ('a' - 'A') : *at);
     }
@@ -298,7 +264,7 @@ static void print_table(FILE *out, const char *keys, const json_t *rows, bool is
 {
     enum { COLUMNS_MAX = 16 };
     struct ph_bytes names[COLUMNS_MAX];
-    char titles[COLUMNS_MAX][PH_OUTPUT_LABEL_BYTES];
+    char titles[COLUMNS_MAX][TITLE_BYTES];
     int widths[COLUMNS_MAX];
     size_t columns = 0;
     struct ph_bytes rest = ph_bytes_str(keys);
@@ -410,9 +376,8 @@ static void print_result(const struct ph_output *output, const json_t *result)
     json_object_foreach((json_t *)result, name, value)
     {
         char number[24];
-        char label[PH_OUTPUT_LABEL_BYTES];
         if (is_named) {
-            fprintf(output->out, "%-13s ", output->is_terminal ? ph_output_label(name, label) : name);
+            fprintf(output->out, "%-13s ", output->is_terminal ? ph_output_label(name) : name);
         }
         for (size_t i = 0; json_is_string(json_array_get(value, i)); i++) {
             ph_terminal_printf(output->out, "%s%s", i == 0 ? "" : " ",
@@ -469,7 +434,7 @@ void ph_output_end(struct ph_output *output, const json_t *result)
         ph_output_readable_table(output->out, ph_buf_cstr(&columns), output->rows);
         ph_buf_fini(&columns);
     } else if (result != NULL && is_json(output) && kind != PH_CLI_OUTPUT_OCTETS) {
-        dump_json(output->out, result, JSON_INDENT(2) | json_flags(output));
+        json_dumpf(result, output->out, JSON_INDENT(2) | json_flags(output));
         fputc('\n', output->out);
     } else if (result != NULL && output->is_mailq) {
         ph_output_queue_total(output->out, result);

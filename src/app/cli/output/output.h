@@ -31,13 +31,12 @@ void ph_output_table(FILE *out, const char *keys, const json_t *rows);
 /* The same with the headings and sizes of app/cli/output/readable.h. */
 void ph_output_readable_table(FILE *out, const char *keys, const json_t *rows);
 
-/* Prints VALUE on standard output. A member with "octets" in its name is repeated with "bytes". */
+/* Prints VALUE on standard output. */
 void ph_output_json(const json_t *value);
 /* Prints TEXT, and unless IS_LAST pads it to WIDTH and adds the gap to the next column. */
 void ph_output_cell(FILE *out, const char *text, int width, bool is_last);
 
-/* Returns the member NAME as a terminal shows it, with "bytes" for "octets". The result may be in SPACE. */
-enum { PH_OUTPUT_LABEL_BYTES = 48 };
-const char *ph_output_label(const char *name, char space[PH_OUTPUT_LABEL_BYTES]);
+/* Returns the member NAME as a terminal shows it. */
+const char *ph_output_label(const char *name);
 
 #endif

@@ -21,8 +21,7 @@ static void print_scalar(FILE *out, const json_t *value)
 static void print_line(FILE *out, bool is_terminal, const char *name, json_t *value)
 {
     const char *before = "";
-    char label[PH_OUTPUT_LABEL_BYTES];
-    fprintf(out, "%-13s ", is_terminal ? ph_output_label(name, label) : name);
+    fprintf(out, "%-13s ", is_terminal ? ph_output_label(name) : name);
     print_scalar(out, value);
     fputs(is_terminal ? ph_readable_suffix(name, value).text : "", out);
     for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at)) {
@@ -30,7 +29,7 @@ static void print_line(FILE *out, bool is_terminal, const char *name, json_t *va
         if (strcmp(name, "access") == 0 && json_string_length(json_object_iter_value(at)) == 0) {
             continue;
         }
-        ph_terminal_printf(out, "%s%s: ", before, is_terminal ? ph_output_label(key, label) : key);
+        ph_terminal_printf(out, "%s%s: ", before, is_terminal ? ph_output_label(key) : key);
         print_scalar(out, json_object_iter_value(at));
         fputs(is_terminal ? ph_readable_suffix(key, json_object_iter_value(at)).text : "", out);
         before = ", ";

@@ -52,7 +52,7 @@ static void print_uptime(FILE *out, json_int_t seconds)
 static void print_local_store(FILE *out, const json_t *status)
 {
     const json_t *content = json_object_get(status, "content");
-    const double mib = (double)ph_json_number(status, "store_octets") / (1 << 20);
+    const double mib = (double)ph_json_number(status, "store_bytes") / (1 << 20);
     fprintf(out, "store         %.1f %s in %s\n", mib < 1024 ? mib : mib / 1024, mib < 1024 ? "MiB" : "GiB",
             ph_json_text(status, "data_dir"));
     if (json_is_true(json_object_get(content, "is_broken"))) {
@@ -111,8 +111,8 @@ static void print_content(FILE *out, const json_t *content)
 {
     json_int_t away = ph_json_number(content, "away_segments");
     fprintf(out, "content       %lld segments, %lld bytes, %lld of them live%s\n",
-            (long long)ph_json_number(content, "segments"), (long long)ph_json_number(content, "octets"),
-            (long long)ph_json_number(content, "live_octets"),
+            (long long)ph_json_number(content, "segments"), (long long)ph_json_number(content, "bytes"),
+            (long long)ph_json_number(content, "live_bytes"),
             json_is_true(json_object_get(content, "is_broken")) ? "; WRITES ARE REFUSED because a sync failed"
                                                                 : "");
     if (away > 0) {
@@ -148,8 +148,8 @@ static void print_cassandra(FILE *out, const json_t *cassandra)
                 json_string_value(json_object_get(node, "datacenter")), json_is_true(is_up) ? "up" : "DOWN",
                 (long long)ph_json_number(node, "requests"), (long long)ph_json_number(node, "errors"),
                 (long long)ph_json_number(node, "mean_us"));
-        if (json_object_get(node, "disk_octets") != NULL) {
-            fprintf(out, ", %lld MiB on disk", (long long)(ph_json_number(node, "disk_octets") >> 20));
+        if (json_object_get(node, "disk_bytes") != NULL) {
+            fprintf(out, ", %lld MiB on disk", (long long)(ph_json_number(node, "disk_bytes") >> 20));
         }
         fputc('\n', out);
     }
@@ -162,7 +162,7 @@ void ph_output_status_details(FILE *out, const json_t *status, bool with_queue)
     fprintf(out, "engine        %s\n", json_string_value(json_object_get(status, "engine")));
     fprintf(out, "data_dir      %s\n", json_string_value(json_object_get(status, "data_dir")));
     if (json_object_get(status, "cassandra") == NULL) {
-        fprintf(out, "store         %lld bytes\n", (long long)ph_json_number(status, "store_octets"));
+        fprintf(out, "store         %lld bytes\n", (long long)ph_json_number(status, "store_bytes"));
     }
     const char *key = json_string_value(json_object_get(status, "encryption_key"));
     if (key != NULL) {

@@ -33,7 +33,7 @@ static void print_totals(const struct preview *preview, const json_t *result)
         fputs("... (--dry-run lists all)\n", stderr);
     }
     fprintf(stderr, "%s (%lld bytes) in %s would be deleted.\n", PH_PLURAL(count, "message"),
-            (long long)json_integer_value(json_object_get(result, "octets")),
+            (long long)json_integer_value(json_object_get(result, "bytes")),
             PH_PLURAL(preview->mailboxes, "mailbox"));
 }
 

@@ -26,7 +26,7 @@ static bool contains(struct ph_bytes name, const char *part)
 /* A limit is a string, because it can also be a word such as "none". */
 bool ph_readable_is_size(struct ph_bytes name, const json_t *value, uint64_t *out_bytes)
 {
-    if (!contains(name, "octets") && !contains(name, "bytes")) {
+    if (!contains(name, "bytes")) {
         return false;
     }
     *out_bytes = (uint64_t)json_integer_value(value);
@@ -47,12 +47,11 @@ struct ph_readable ph_readable_suffix(const char *name, const json_t *value)
 struct ph_readable ph_readable_heading(struct ph_bytes name)
 {
     static const char *const headings[][2] = {
-        {"octets", "size"},
         {"bytes", "size"},
-        {"octets_max", "size limit"},
+        {"bytes_max", "size limit"},
         {"bytes_limit", "size limit"},
-        {"octets_in", "received"},
-        {"octets_out", "sent"},
+        {"bytes_in", "received"},
+        {"bytes_out", "sent"},
         {"messages_max", "message limit"},
         {"messages_limit", "message limit"},
         {"componentName", "component"},

@@ -17,7 +17,7 @@ struct ph_readable ph_readable_size(uint64_t bytes);
 bool ph_readable_is_size(struct ph_bytes name, const json_t *value, uint64_t *out_bytes);
 /* Returns the text to print after an exact VALUE: " (1.5 MiB)" for a size from 1 KiB on, otherwise "". */
 struct ph_readable ph_readable_suffix(const char *name, const json_t *value);
-/* Returns the heading of the column NAME in lower case, such as "size limit" for "octets_max". */
+/* Returns the heading of the column NAME in lower case, such as "size limit" for "bytes_max". */
 struct ph_readable ph_readable_heading(struct ph_bytes name);
 
 #endif

@@ -58,7 +58,7 @@ static void mailbox_done(void *ctx, const char *name, uint64_t messages, uint64_
 {
     struct export *export = ctx;
     json_array_append_new(export->result, json_pack("{s:s, s:I, s:I}", "mailbox", name, "messages",
-                                                    (json_int_t)messages, "octets", (json_int_t)octets));
+                                                    (json_int_t)messages, "bytes", (json_int_t)octets));
     if (!ph_cli_has(export->call, PH_CLI_JSON)) {
         ph_progress_clear(&export->progress);
         ph_terminal_printf(stdout, "%s %s: %s, %" PRIu64 " bytes\n", export->user, name,
