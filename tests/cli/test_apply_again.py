@@ -23,12 +23,6 @@ def site():
         yield make_site(stack)
 
 
-@pytest.fixture(params=[3, 4])
-def at_level(request):
-    with contextlib.ExitStack() as stack:
-        yield make_site(stack, request.param), request.param
-
-
 def warnings(site, text, *words):
     return "\n".join(one["message"] for one in apply(site.server, text, *words)["warnings"])
 
@@ -64,18 +58,16 @@ def test_a_dump_gives_an_empty_site_the_same_authors_and_closed_groups(site):
     assert result["changes"] == [] and sum("because the site has set it" in one["message"] for one in result["warnings"]) == 2
 
 
-def test_a_removed_user_does_not_return_in_silence(at_level):
-    site, level = at_level
+def test_a_removed_user_does_not_return_in_silence(site):
     run_all(site, f"deputy add {AMY} {AL}\nalias add info@acme.test {AL}\npolicy set shop.test journal {AL}")
     text = dump(site.server, "--with-passwords")
     site.run("user", "remove", AL, "--yes", "--force")
     assert f"{AL} was removed" in warnings(site, text)
-    assert sign_in_status(site.server, AL) == (403 if level == 4 else 200)
-    assert (("deputy", AL) in access(site, AMY)) == (level < 4)
-    if level == 4:
-        site.add(AL)
-        assert "it ended when another account had the address" in warnings(site, text)
-        assert ("deputy", AL) not in access(site, AMY) and site.receive("info@acme.test") == 550
+    assert sign_in_status(site.server, AL) == 403
+    assert ("deputy", AL) not in access(site, AMY)
+    site.add(AL)
+    assert "it ended when another account had the address" in warnings(site, text)
+    assert ("deputy", AL) not in access(site, AMY) and site.receive("info@acme.test") == 550
 
 
 def test_a_renamed_user_stays_removed_or_out_of_groups(site):
@@ -177,15 +169,14 @@ def test_the_forward_of_a_leaver_stays(site):
     assert site.json("user", "show", AL)["forwards"] == [AMY]
 
 
-def test_a_replaced_grantee_or_target_is_named_or_ended(at_level):
-    site, level = at_level
+def test_a_replaced_grantee_or_target_is_named_or_ended(site):
     users = f"{{{AL}: {{}}, {AMY}: {{}}, desk@acme.test: {{shared_with: WHO}}}}"
     text = f"domains: [acme.test]\nusers: {users}\naliases: {{info@acme.test: WHO}}"
     apply(site.server, text.replace("WHO", AL))
     found = warnings(site, text.replace("WHO", AMY))
     assert f"{AL} still has access to desk@acme.test" in found and f"{AL} still gets the mail for info@acme.test" in found
-    assert ("still has access" in warnings(site, text.replace("WHO", AMY), "--prune", "--yes")) == (level < 4)
-    assert {who for _, who in access(site, "desk@acme.test")} == ({AMY} if level == 4 else {AL, AMY})
+    assert "still has access" not in warnings(site, text.replace("WHO", AMY), "--prune", "--yes")
+    assert {who for _, who in access(site, "desk@acme.test")} == {AMY}
 
 
 def test_a_right_that_was_removed_by_imap_and_a_cleared_subject_return_with_a_warning(site):
@@ -201,8 +192,7 @@ def test_a_right_that_was_removed_by_imap_and_a_cleared_subject_return_with_a_wa
     assert warnings(site, text) == ""
 
 
-def test_passwords_are_read_as_by_user_import(at_level):
-    site, level = at_level
+def test_passwords_are_read_as_by_user_import(site):
     locked = "!$6$saltsalt$" + "a" * 86
     users = {"a@acme.test": {"password": "!"}, "c@acme.test": {"password": locked},
              "b@acme.test": {"password": "*", "display_name": "B \N{HOT BEVERAGE}\N{TEACUP WITHOUT HANDLE}"}}
@@ -211,8 +201,8 @@ def test_passwords_are_read_as_by_user_import(at_level):
     assert site.json("user", "show", "b@acme.test")["display_name"] == users["b@acme.test"]["display_name"]
     assert site.json("user", "show", "c@acme.test")["suspended"]
     assert [one["operation"] for one in site.json("audit", "--user", "a@acme.test")] == ["user add"]
-    result = apply(site.server, f"users: {{d@acme.test: {{password: {'5f4dcc3b' * 4}}}}}", code=65 if level == 4 else 0)
-    assert "looks like a hash" in result["errors" if level == 4 else "warnings"][0]["message"]
+    result = apply(site.server, f"users: {{d@acme.test: {{password: {'5f4dcc3b' * 4}}}}}", code=65)
+    assert "looks like a hash" in result["errors"][0]["message"]
 
 
 def test_a_restored_forward_is_still_the_users_own(site):

@@ -36,11 +36,11 @@ def ca(tmp_path):
     return root_ca(tmp_path / "ca")
 
 
-@pytest.fixture(params=[False, True], ids=["one process", "front"])
-def serve(request):
+@pytest.fixture
+def serve():
     with contextlib.ExitStack() as stack:
         yield lambda listeners, **settings: stack.enter_context(
-            Store({**SETTINGS, "sandbox": {"seccomp": "kill", "front_process": request.param}, **settings}, listeners)
+            Store({**SETTINGS, "sandbox": {"seccomp": "kill"}, **settings}, listeners)
         )
 
 

@@ -17,12 +17,9 @@ pytestmark = pytest.mark.asan
 
 
 @pytest.fixture
-def site(request):
-    level = getattr(request, "param", None)
+def site():
     with contextlib.ExitStack() as stack:
-        made = Site(stack, level and {"compatibility_level": level}, protocols=("smtp", "admin"))
-        made.level = level
-        yield made
+        yield Site(stack, protocols=("smtp", "admin"))
 
 
 def code(site, *words):
@@ -106,7 +103,7 @@ def test_administrators_stay_with_their_customer(site):
     move = ("domain", "set", "a2.example", "--customer", "two")
     assert "still has links" in site.refusal(*move)
     preview = site.json(*move, "--dry-run")
-    assert preview["links"] == [f"alias info@a2.example to {ann}", f"policy a.example journal {amy}"]
+    assert preview["ended"] == [f"alias info@a2.example to {ann}", f"policy a.example journal {amy}"]
     assert preview["losing"] == [f"administrator {ann}", f"auditor {amy}", "token a2.example"]
     assert preview["gaining"] == [f"auditor {bob}", "token b.example"]
     run_all(site, f"policy unset a.example journal\nalias remove info@a2.example {ann}")
@@ -241,14 +238,13 @@ def test_domains_that_have_left_their_customers_do_not_become_one(site):
     assert "are isolated" in site.refusal("mailbox", "grant", ann, "INBOX", bob, "lr")
 
 
-@pytest.mark.parametrize("site", [3, 4], indirect=True)
 def test_a_customer_with_one_domain_keeps_its_token_through_new_names(site):
     customer(site, "a.example", "ann")
     give(site, "one", "a.example")
     owner = client(site.server, "owner", domains=["a.example"])
     site.run("domain", "rename", "a.example", "b.example")
     site.run("domain", "remove", "a.example", "--yes")
-    first = site.server.cli("domain", "set", "b.example", "--customer", "two" if site.level < 4 else "none")
+    first = site.server.cli("domain", "set", "b.example", "--customer", "none")
     assert "keeps its administrators (token owner)" in first.stderr.decode()
     give(site, "two", "b.example")
     assert owner.get("/domains") == ["b.example"] and site.json("domain", "show", "b.example")["customer"] == "two"

@@ -49,11 +49,10 @@ def test_a_server_that_runs(online, names):
     assert set(wrong) <= {"configuration", "certificates", "disk", "clock", "server"}, wrong
     assert not any("mx.example.org" in what for what in wrong.get("certificates", [])
                    if "does not chain to a CA" not in what), wrong
-    assert list(notes) == ["configuration", *["encryption"] * IS_ENCRYPTED, "dns"]
+    assert list(notes) == [*["encryption"] * IS_ENCRYPTED, "dns"]
     # Without sending, these are no problems.
     assert len(notes["dns"]) == 3
     assert all(word in note for word, note in zip(("postmaster@", "MTA-STS", "SRV"), notes["dns"], strict=True))
-    assert [what.split(",")[0] for what in notes["configuration"]] == ["compatibility_level is 0"]
 
 
 @pytest.mark.parametrize("named", ["root", "intermediate", "other"])

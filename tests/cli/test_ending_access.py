@@ -72,12 +72,11 @@ def test_a_link_works_once_under_parallel_requests(site):
     assert sign_in_status(site.server, AL, passwords[statuses.index(200)]) == 200
 
 
-@pytest.mark.parametrize("level", [3, 4])
-def test_a_new_link_replaces_the_old_one_from_level_4(level):
+def test_a_new_link_replaces_the_old_one():
     with contextlib.ExitStack() as stack:
-        site = make_site(stack, level)
+        site = make_site(stack)
         links = [invitation_of(site.run("user", "invite", AL)) for _ in range(2)]
-        assert [works(site, link) for link in links] == [level < 4, True]
+        assert [works(site, link) for link in links] == [False, True]
         site.run("user", "set", AMY, "--protocols", "imap,submission")
         assert "protocols lack account" in warning(site, "user", "invite", AMY)
 
@@ -194,10 +193,9 @@ def test_a_customer_cannot_release_a_hold_of_the_site(site, hold, is_held_first)
     assert [item["state"] for item in site.queue()] == ["held"]
 
 
-@pytest.mark.parametrize(("level", "signers"), [(3, [b"acme.test"]), (4, [])])
-def test_a_subdomain_of_another_customer_does_not_use_the_key_of_its_parent(level, signers):
+def test_a_subdomain_of_another_customer_does_not_use_the_key_of_its_parent():
     with contextlib.ExitStack() as stack:
-        site = make_site(stack, level)
+        site = make_site(stack)
         for name in ("acme", "bank"):
             run_all(site, f"domain add {name}.acme.test\ndomain set {name}.acme.test --customer {name}")
             [key] = site.json("dkim", "list", f"{name}.acme.test")
@@ -206,7 +204,7 @@ def test_a_subdomain_of_another_customer_does_not_use_the_key_of_its_parent(leve
             assert site.submit(f"user@{name}.acme.test", OUTSIDE, name) == 250
             site.settle()
         found = [re.findall(rb"\bd=([\w.]+);", text) for *_, text in site.relay.messages]
-        assert found == [[b"acme.test"], signers]
+        assert found == [[b"acme.test"], []]
 
 
 def test_a_journal_gets_what_a_deputy_sends(site):

@@ -332,9 +332,8 @@ def test_a_reader_delays_the_erasure_visibly_but_not_deliveries_or_a_stop():
 
 
 @pytest.mark.unencrypted
-@pytest.mark.parametrize("level", [0, 4], ids=["uncompressed", "compressed"])
-def test_a_backup_through_a_copy_repeats_the_erasure(level):
-    with serving(rounds=5, compatibility_level=level) as site:
+def test_a_backup_through_a_copy_repeats_the_erasure():
+    with serving(rounds=5) as site:
         server, directory = site.server, site.server.directory / "backup"
         command = ["backup", directory, "--keep", "1", "--domain", "example.org"]
         server.cli(*command)
@@ -372,12 +371,6 @@ def test_a_mirror_erases_on_request_and_by_its_own_deadline():
         erase(standby)
         assert markers.in_directory(standby.data_dir, site.kept) == []
         standby.catch_up()
-
-
-@pytest.mark.parametrize(("level", "days"), [(0, 0), (1, 0), (2, 30)])
-def test_the_deadline_is_on_from_level_2(level, days):
-    with contextlib.closing(Server({"compatibility_level": level})) as server:
-        assert answer(server, "check-config")["erasure.deadline_days"] == str(days)
 
 
 @pytest.mark.unencrypted

@@ -59,8 +59,8 @@ def messages(store):
 
 @pytest.fixture
 def site():
-    """A site at level 4 that has served, and is stopped."""
-    with contextlib.closing(Store(SETTINGS | {"problems": {"mail_to": []}})) as store:
+    """A site that has served, and is stopped."""
+    with contextlib.closing(Store(SETTINGS)) as store:
         store.start().add_alice()
         assert send(store) == 250
         store.stop()
@@ -105,14 +105,19 @@ def test_no_database_is_created_next_to_segments(offline, is_emptied):
     assert messages(offline.start()) == 1
 
 
+def make_other_store(site):
+    """Puts the store of another site into the empty data_dir."""
+    with contextlib.closing(Store(SETTINGS)) as other:
+        other.add_alice().data_dir.rename(site.data_dir)
+
+
 def test_a_site_starts_only_on_its_own_store(site):
     volume = site.data_dir.rename(site.directory / "volume")
     site.data_dir.mkdir(mode=0o700)
     assert "lost its store" in refusal(site, "serve")
     assert not (site.data_dir / "posthouse.db").exists()
     assert "lost its store" in refusal(site, "domain", "add", "example.org")
-    site.cli("--set", "store.check_identity=false", "domain", "add", "example.org")
-    site.cli("--set", "store.check_identity=false", "user", "add", USER, "--password-stdin", stdin=PASSWORD.encode())
+    make_other_store(site)
     assert "has another store" in refusal(site, "serve")
     assert site.code("deliver", USER, stdin=MESSAGE) == 75
     other = site.data_dir.rename(site.directory / "other")
@@ -166,7 +171,7 @@ def test_a_restored_store_is_recorded_before_its_first_start(site):
     volume = site.data_dir.rename(site.directory / "volume")
     site.data_dir.mkdir(mode=0o700)
     assert "lost its store" in refusal(site, "domain", "add", "example.org")
-    site.cli("--set", "store.check_identity=false", "domain", "add", "example.org")
+    make_other_store(site)
     assert "has another store" in refusal(site, "serve")
     shutil.rmtree(site.data_dir)
     older.rename(site.data_dir)

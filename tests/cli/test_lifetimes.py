@@ -133,12 +133,11 @@ def test_idle_clients_leave_the_server_the_descriptors_that_it_needs():
         assert b"open file limit" in server.cli("health", check=False).stdout
 
 
-@pytest.mark.parametrize("has_front", [False, True])
 @pytest.mark.parametrize("order", [("jmap", "http", "admin", "imap"), ("imap", "admin", "http", "jmap")], ids=lambda order: order[0])
-def test_idle_clients_of_all_protocols_share_the_descriptors(order, has_front):
+def test_idle_clients_of_all_protocols_share_the_descriptors(order):
     listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "none"} for protocol in order]
     settings = SETTINGS | {"limits": {"unauthenticated_per_address": 0, "connections_per_address": 0},
-                           "jmap": {"connections_per_address": 0}, "sandbox": {"front_process": has_front}}
+                           "jmap": {"connections_per_address": 0}}
     with Store(settings=settings, listeners=listeners, prefix=("prlimit", "--nofile=256")) as server, contextlib.ExitStack() as stack:
         server.add_alice()
         client = stack.enter_context(imaplib.IMAP4(*server.address("imap", "none"), timeout=60))

@@ -78,16 +78,6 @@ def test_a_new_installation_accepts_an_office():
         assert all(connect(server, "imap")[1].startswith("* OK") for _ in range(110))
 
 
-@pytest.mark.parametrize(("level", "limits", "expected"), [
-    (0, {}, ["100", "0", "0"]), (1, {}, ["0", "500", "200"]), (1, {"connections_per_address": 7}, ["7", "0", "0"])])
-def test_defaults_keep_the_meaning_of_the_old_key(offline, level, limits, expected):
-    offline.config.update(compatibility_level=level, limits=limits)
-    offline.write_config()
-    shown = offline.json("check-config")
-    keys = ("connections_per_address", "unauthenticated_per_address", "connections_per_user")
-    assert [shown[f"limits.{key}"] for key in keys] == expected
-
-
 @pytest.mark.asan
 @pytest.mark.tsan
 def test_logged_in_connections_count_for_the_user():

@@ -54,9 +54,9 @@ def client_at(server, protocol, ip):
     return proxy
 
 
-@pytest.mark.parametrize("has_front", [False, pytest.param(True, marks=pytest.mark.unsanitized)])
-def test_only_a_listed_proxy_names_its_client_and_only_once(has_front):
-    with office({"login_proxies": [OTHER], "trusted_networks": [PROXY]}, sandbox={"front_process": has_front}) as server:
+@pytest.mark.unsanitized
+def test_only_a_listed_proxy_names_its_client_and_only_once():
+    with office({"login_proxies": [OTHER], "trusted_networks": [PROXY]}) as server:
         for protocol in NAMING:
             proxy = Proxy(server, protocol)
             assert "XCLIENT" not in proxy.greeting and proxy.name(CLIENT) == (protocol == "imap")

@@ -100,7 +100,7 @@ def test_a_customer_gets_only_the_problems_of_their_domains(make: Any) -> None:
 
 
 def test_an_address_that_takes_no_mail_is_reported_and_gets_its_digest_later(make: Any) -> None:
-    site = make({"compatibility_level": 3})
+    site = make({"problems": {"mail_to": ["postmaster"], "mail_customers": True}})
     until(lambda: "postmaster" in mailed(site, "problems-not-mailed"))
     assert "problems are mailed to postmaster, which takes no mail" in site.server.cli("doctor", check=False).stdout.decode()
     site.add(BOSS)
@@ -128,13 +128,6 @@ def test_a_refused_digest_is_a_problem_that_causes_no_mail(make: Any) -> None:
 def test_an_outside_address_needs_sending(make: Any) -> None:
     [text] = mail_problems(make({"outbound": {"mode": "off", "relay_host": ""}}, mail_to=[PAGER]))
     assert PAGER in text and "outbound.mode is off" in text
-
-
-@pytest.mark.parametrize(("level", "expected"), [(2, ("", "false")), (3, ("postmaster", "true"))])
-def test_mail_is_on_from_level_3(level: int, expected: Any) -> None:
-    with contextlib.closing(Store(settings={"compatibility_level": level})) as store:
-        found = json.loads(store.cli("check-config", "--json").stdout)
-        assert (found["problems.mail_to"], found["problems.mail_customers"]) == expected
 
 
 @pytest.mark.parametrize("value", ["root", "", "a@example.net, b@example.net"])

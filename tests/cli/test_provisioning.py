@@ -231,8 +231,8 @@ def test_pruning_keeps_a_retention_rule_that_protects_mail(offline):
     head = "site:\ndomains: [example.org]\nrules:\n  retention:\n"
     wide = head + "    - {name: all, days: 30}\n"
     text = wide + f"    - {{name: {USER}, days: never}}\n    - {{name: example.org, days: 7, mailbox: Lists}}\n"
-    assert not apply(offline, text, "--set", "compatibility_level=3", code=77)["changed"]
-    assert [command.split()[3] for command in commands(offline, text, "--set", "compatibility_level=3", "--yes")] == ["never", "30", "7"]
+    assert not apply(offline, text, code=77)["changed"]
+    assert [command.split()[3] for command in commands(offline, text, "--yes")] == ["never", "30", "7"]
     result = apply(offline, wide, "--prune")
     assert [change["command"] for change in result["changes"]] == ["retention remove example.org --mailbox Lists"]
     assert any("might then delete mail" in one["message"] for one in result["warnings"])

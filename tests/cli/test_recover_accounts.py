@@ -184,19 +184,15 @@ def test_a_directory_entry_is_the_same_person(stack, tmp_path):
     assert [subjects(target, b"INBOX", user) for user in (CAROL2, CAROL, DAVE)] == [["carol2", "early"], ["carol"], ["dave"]]
 
 
-@pytest.mark.parametrize("level", [2, 3])
-def test_a_name_that_both_sides_added_needs_a_decision_from_level_3(pair, level):
+def test_a_name_that_both_sides_added_needs_a_decision(pair):
     source, target = pair
     source.user_add(DAVE, PASSWORD)
     account(source, DAVE).deliver(letter("new"))
-    target.config["compatibility_level"] = level
-    target.write_config()
     fail_over(source, target)
     target.user_add(DAVE, PASSWORD)
-    if level == 3:
-        assert f"--user {DAVE} --into NAME" in problems(target, source)[0]
-        assert account(target, DAVE).count() == 0
-    recover(target, source.data_dir, *(("--user", DAVE, "--into", DAVE) if level == 3 else ()))
+    assert f"--user {DAVE} --into NAME" in problems(target, source)[0]
+    assert account(target, DAVE).count() == 0
+    recover(target, source.data_dir, "--user", DAVE, "--into", DAVE)
     assert account(target, DAVE).count() == 1
 
 
@@ -204,8 +200,6 @@ def test_a_recovered_user_stays_the_same_person_with_a_new_password(pair):
     source, target = pair
     source.user_add(DAVE, PASSWORD)
     account(source, DAVE).deliver(letter("new"))
-    target.config["compatibility_level"] = 3
-    target.write_config()
     fail_over(source, target)
     assert recover(target, source.data_dir)["messages"] == 1
     target.cli("user", "passwd", DAVE, "--password-stdin", stdin=b"another-long-password\n")

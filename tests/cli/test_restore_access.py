@@ -142,8 +142,7 @@ def test_a_restore_names_all_access_that_it_gives_back(site):
 def test_revocations_are_kept_by_default_from_level_3(stack, tmp_path, is_encrypted):
     with contextlib.closing(Store()) as other:
         other.cli("key", "generate", tmp_path / "key")
-    level = {"problems": {"mail_to": [], "mail_customers": False}}  # mail would query the machine's DNS
-    site = Site(stack, level | ({"store": {"encryption_key_file": str(tmp_path / "key")}} if is_encrypted else {}))
+    site = Site(stack, {"store": {"encryption_key_file": str(tmp_path / "key")}} if is_encrypted else {})
     phone, expected = grant_and_revoke(site)
     members = ("administrator", "suspended", "closed", "login_limits", "second_factor", "app_passwords", "support_grants", "forwards",
                "aliases", "shares", "send_as", "holds", "redirects")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From compatibility level 3, the server connects only to the ports that its configuration needs."""
+"""The server connects only to the ports that its configuration needs."""
 
 import contextlib
 import socket
@@ -30,10 +30,10 @@ def port(listener):
 
 
 @contextlib.contextmanager
-def relaying(relay, level=3, **sandbox):
+def relaying(relay, **sandbox):
     """The server is not started yet."""
     outbound = {"mode": "relay", "relay_host": f"127.0.0.1:{port(relay)}", "relay_tls": "none"}
-    settings = {"compatibility_level": level, "outbound": outbound, "sandbox": sandbox, "problems": {"mail_to": []}}
+    settings = {"outbound": outbound, "sandbox": sandbox}
     server = Store(settings=SETTINGS | settings)
     try:
         yield server.add_alice()
@@ -94,9 +94,9 @@ def test_the_blocked_port_of_a_route_is_a_problem_until_it_is_listed(peers):
         peers[1].accept()[0].close()
 
 
-@pytest.mark.parametrize("way", ["listed", "any", "level 2"])
+@pytest.mark.parametrize("way", ["listed", "any"])
 def test_another_port_can_be_allowed(peers, way):
-    options = {"listed": {"connect_ports": [port(peers[1])]}, "any": {"connect_ports": ["any"]}, "level 2": {"level": 2}}
+    options = {"listed": {"connect_ports": [port(peers[1])]}, "any": {"connect_ports": ["any"]}}
     with relaying(peers[0], **options[way]) as server:
         start(server)
         server.cli("route", "add", "@example.com", f"smtp:127.0.0.1:{port(peers[1])}")

@@ -272,8 +272,8 @@ def test_a_session_expires():
         assert sign_in_status(server, user) == 200
 
 
-def test_it_is_off_at_compatibility_level_0():
-    with started(compatibility_level=0) as server:
+def test_it_can_be_turned_off():
+    with started(self_service={"serve_page": False}) as server:
         assert Page(server).http("GET", "/")[0].status == 404
         assert "self_service.serve_page: true" in Page(server).refusal("POST", "session")
 

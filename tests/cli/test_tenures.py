@@ -24,14 +24,7 @@ def site():
         yield make_site(stack)
 
 
-@pytest.fixture(params=[3, 4])
-def at_level(request):
-    with contextlib.ExitStack() as stack:
-        yield make_site(stack, request.param), request.param
-
-
-def test_undoing_a_change_of_customer_leaves_no_rights_behind(at_level):
-    site, _ = at_level
+def test_undoing_a_change_of_customer_leaves_no_rights_behind(site):
     run_all(site, "domain set bank.test --customer none\nadmin add master@example.org --role helpdesk --domain bank.test")
     run_all(site, f"domain set bank.test --customer acme --force\nadmin add {AL} --role helpdesk --domain bank.test")
     late = client(site.server, "late", domains=["bank.test"])
@@ -95,20 +88,17 @@ def link_shop_to_acme(site):
     site.put_script(AMY, f'require "copy"; redirect :copy "{SAM}";')
 
 
-def test_a_change_of_customer_lists_and_ends_its_links(at_level):
-    site, level = at_level
+def test_a_change_of_customer_lists_and_ends_its_links(site):
     link_shop_to_acme(site)
     assert "still has links" in site.refusal(*GIVE.split())
     result = site.json(*GIVE.split(), "--force")
-    always = {f"Sieve redirect {SAM} to {AL} (rules)", f"Sieve redirect {AMY} to {SAM} (rules)", f"policy shop.test journal {AMY}"}
-    accepted = {f"alias info@shop.test to {AL}", f"share {SAM} to {AL} (INBOX)"}
-    assert set(result["ended"]) == (always | accepted if level == 4 else always)
-    assert set(result["links"]) == (set() if level == 4 else accepted)
+    rules = {f"Sieve redirect {SAM} to {AL} (rules)", f"Sieve redirect {AMY} to {SAM} (rules)", f"policy shop.test journal {AMY}"}
+    assert set(result["ended"]) == rules | {f"alias info@shop.test to {AL}", f"share {SAM} to {AL} (INBOX)"}
     assert result["other_links"] == [f"alias out@shop.test to {OUTSIDE}"]
     assert [site.receive(user, user) for user in (SAM, AMY)] == [250, 250]
     assert [[one for one in site.inbox(user) if "@" in one] for user in (SAM, AMY, AL)] == [[SAM], [AMY], []]
-    assert site.receive("info@shop.test") == (550 if level == 4 else 250)
-    assert len(site.json("user", "show", SAM)["shares"]) == (0 if level == 4 else 1)
+    assert site.receive("info@shop.test") == 550
+    assert site.json("user", "show", SAM)["shares"] == []
 
 
 def test_a_change_of_customer_lists_what_the_next_one_gets_from_third_parties(site):
@@ -410,10 +400,9 @@ def test_a_catch_all_does_not_take_a_mistyped_redirect(site):
 # ---- Old names ----
 
 
-def test_old_names_log_in_while_they_are_aliases(at_level):
-    site, level = at_level
+def test_old_names_log_in_while_they_are_aliases(site):
     run_all(site, f"domain rename bank.test credit.test\nuser rename {AL} alan@acme.test\ndomain rename credit.test loans.test")
-    assert [site.login(name) == OK for name in (BEA, "bea@credit.test", "bea@loans.test", AL)] == [True, True, True, level == 4]
+    assert [site.login(name) == OK for name in (BEA, "bea@credit.test", "bea@loans.test", AL)] == [True] * 4
     assert site.submit(BEA, OUTSIDE, "hello") == 250
     run_all(site, f"alias remove {BEN} ben@loans.test\nalias add {BEN} bea@loans.test")
     assert site.login(BEN) == DENIED

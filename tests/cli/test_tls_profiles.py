@@ -59,15 +59,14 @@ def test_versions_suites_and_curves_hold_on_every_listener_after_a_reload(serve)
             assert {options: suite(server, protocol, options) for options in outcomes} == outcomes, (protocol, keys)
 
 
-@pytest.mark.parametrize("level", [2, 3])
-def test_from_level_3_only_mail_servers_get_cbc(serve, level):
+def test_only_mail_servers_get_cbc(serve):
     protocols = ["imap", "pop3", "submission", "managesieve", "jmap", "smtp", "lmtp"]
-    server = serve([listener(protocol) for protocol in protocols], compatibility_level=level)
+    server = serve([listener(protocol) for protocol in protocols])
 
     def with_cbc():
         return [protocol for protocol in protocols if suite(server, protocol, f"-tls1_2 -cipher {CBC}") == CBC]
 
-    assert with_cbc() == (protocols if level == 2 else ["smtp", "lmtp"])
+    assert with_cbc() == ["smtp", "lmtp"]
     assert {suite(server, protocol, f"-tls1_2 -cipher {GCM}") for protocol in protocols} == {GCM}
     reconfigure(server, cipher_suites=[CBC, GCM])
     assert with_cbc() == protocols

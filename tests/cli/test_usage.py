@@ -271,18 +271,16 @@ def test_pruning_shows_its_changes_and_asks_on_a_terminal(offline, tmp_path):
     assert on_terminal(words, [(b"[y/N] ", b"y\n")])[0] == 0 and offline.lines("alias", "list") == []
 
 
-def test_from_level_3_a_destructive_command_without_a_terminal_needs_yes(online):
+def test_a_destructive_command_without_a_terminal_needs_yes(online):
     online.add_alice().deliver(b"Subject: tea\r\n\r\n", USER)
-    level = ["--set", "compatibility_level=3"]
     for command in (f"user remove {USER}", "domain remove example.org --with-users", "expire all --age 30", "retention set all 30",
                     f"mailbox clear {USER} INBOX", "task submit domain remove example.org --with-users", "apply - --prune"):
-        refused = online.cli(*level, *command.split(), stdin=b"y\n", check=False)
+        refused = online.cli(*command.split(), stdin=b"y\n", check=False)
         assert refused.returncode == 77 and b"needs a terminal to ask for confirmation, or --yes" in refused.stderr, command
     assert len(online.lines("message", "list", USER)) == 1 and online.lines("retention", "list") == []
-    online.cli(*level, "user", "remove", USER, "--dry-run")
-    online.cli("--set", "compatibility_level=2", "retention", "set", "all", "30")
-    online.cli(*level, "user", "remove", USER, "--yes")
-    online.cli(*level, "domain", "remove", "example.org")
+    online.cli("user", "remove", USER, "--dry-run")
+    online.cli("user", "remove", USER, "--yes")
+    online.cli("domain", "remove", "example.org")
     assert online.lines("domain", "list") == []
 
 

@@ -48,7 +48,7 @@ def test_interimap_does_not_bring_a_cleared_flag_back(make_account, tmp_path):
 
 
 def test_mbsync_is_told_why_a_decomposed_folder_name_is_refused(make_server, make_account, tmp_path):
-    mbsync = Mbsync(make_account(on=make_server(settings={"compatibility_level": 4})), tmp_path)
+    mbsync = Mbsync(make_account(on=make_server()), tmp_path)
     mbsync.box("Cafe&AwE-").add(b"Subject: tea\n\nText\n")
     for _ in range(3):
         with pytest.raises(AssertionError, match="normalization form C"):

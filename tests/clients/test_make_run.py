@@ -70,14 +70,6 @@ def value(printed, name):
     return re.search(rf"(?m)^  {name} +(\S+)", printed).group(1)
 
 
-def level_of(path):
-    return yaml.safe_load(path.read_text())["compatibility_level"]
-
-
-def mailboxes_of(path):
-    return yaml.safe_load(path.read_text())["mailboxes"]
-
-
 def test_printed_commands_deliver_and_read_mail(network, tmp_path):
     data = tmp_path / "demo data"
     with make_run(network, data) as printed:
@@ -89,11 +81,6 @@ def test_printed_commands_deliver_and_read_mail(network, tmp_path):
         assert "<html" in shell(network, f"curl -sSf {console}")
         users = shell(network, f"curl -sSf -H 'Authorization: Bearer {value(printed, 'token')}' {console}users")
         assert value(printed, "user") in users
-
-    # init writes the newest level.
-    run(BINARY, "--config", tmp_path / "init.yaml", "init", "--hostname", "mx.example.org", "--data-dir", tmp_path / "store")
-    assert level_of(data / "posthouse.yaml") == level_of(tmp_path / "init.yaml")
-    assert mailboxes_of(data / "posthouse.yaml") == mailboxes_of(tmp_path / "init.yaml")
 
     # Earlier versions had only the first five listeners. Here one of them has the port that IMAP wants.
     (data / "ports").write_text("smtp=2525\nsubmission=2587\nlmtp=2424\npop3=2143\npop3s=2995\n")

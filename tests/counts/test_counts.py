@@ -42,11 +42,11 @@ def counted(calls):
 class Traced:
     """A server whose system calls are written down from its start."""
 
-    def __init__(self, has_front=False):
+    def __init__(self):
         # Segments are looked at once a minute, for a few statements: a slow machine would have that counted.
         # A second worker would take events or not, as the first is quick.
         settings = {"workers": {"threads": 1}, "store": {"compact_interval_seconds": 86400}}
-        self.server = Server(settings=settings | ({"sandbox": {"front_process": True}} if has_front else {}))
+        self.server = Server(settings=settings)
         self.trace = self.server.directory / "trace"
         wrapper = self.server.directory / "traced"
         wrapper.write_text(

@@ -13,7 +13,7 @@ ROW = r"^\| %s \| (\d+) \| (\d+) \|$"
 
 @pytest.fixture(scope="module")
 def traced():
-    one = Traced(has_front=True)
+    one = Traced()
     with one.server:
         one.server.domain_add("example.org")
         one.server.user_add(USERS[0], PASSWORD)

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Changes roles, owners, customers and names at random, and compares the site with a model after each step.
 
-    tests/isolation/changes_checker.py [--level 3] [--release 0.3.0] [--cassandra] [--verbose] SEED... | FIRST-LAST
+    tests/isolation/changes_checker.py [--release 0.3.0] [--cassandra] [--verbose] SEED... | FIRST-LAST
     tests/isolation/changes_checker.py --seconds 3600 FIRST
 
 The kinds of violation:
@@ -67,11 +67,11 @@ def cassandra():
 
 
 @contextlib.contextmanager
-def keyspace(address, binary, level):
+def keyspace(address, binary):
     """Yields the settings of a server on a new keyspace. It is dropped afterwards, because each one slows down the node."""
     keys = {"contact_points": [address], "local_datacenter": "dc1", "keyspace": f"changes_{uuid.uuid4().hex[:12]}", "profile": "lwt",
             "request_timeout_ms": PATIENT_REQUEST_MS}
-    settings = {"compatibility_level": level, "store": {"engine": "cassandra"}, "cassandra": keys}
+    settings = {"store": {"engine": "cassandra"}, "cassandra": keys}
     with contextlib.closing(Server(settings, WITH_JMAP, binary)) as server:
         server.cli("schema", "create", "--replication", "dc1=1", timeout=300)
     try:
@@ -85,10 +85,10 @@ def keyspace(address, binary, level):
 class Run:
     """One seed. `violations` has a (kind, text) for the first time that each subject breaks a rule, and `log` has them among the steps."""
 
-    def __init__(self, seed, binary=BINARY, level=4, node=None, steps=STEPS):
+    def __init__(self, seed, binary=BINARY, node=None, steps=STEPS):
         self.violations, self.log, self.seen, self.turn = [], [], set(), 0
         with contextlib.ExitStack() as stack:
-            site = ProbedSite(stack, Model(level), self.report, binary, node and stack.enter_context(keyspace(node, binary, level)))
+            site = ProbedSite(stack, Model(), self.report, binary, node and stack.enter_context(keyspace(node, binary)))
             actor = Steps(site, seed, self.log)
             try:
                 for turn, step in enumerate([actor.furnish] + [actor.step] * steps):
@@ -113,7 +113,6 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--binary", type=pathlib.Path, default=BINARY, help="run this program")
     parser.add_argument("--release", help="run an earlier release")
-    parser.add_argument("--level", type=int, default=4, choices=(3, 4), help="the compatibility level; default 4")
     parser.add_argument("--cassandra", action="store_true", help="use a Cassandra node instead of SQLite")
     parser.add_argument("--seconds", type=float, help="run consecutive seeds from the first one on, for this long")
     parser.add_argument("--steps", type=int, default=STEPS, help=f"the steps of each seed; default {STEPS}")
@@ -128,7 +127,7 @@ def main():
     has_failed = False
     with cassandra() if options.cassandra else contextlib.nullcontext() as node:
         for seed in seeds:
-            start, run = time.monotonic(), Run(seed, binary, options.level, node, options.steps)
+            start, run = time.monotonic(), Run(seed, binary, node, options.steps)
             lines = run.log if options.verbose else [f"{kind}: {text}" for kind, text in run.violations]
             print(*lines, f"seed {seed}: {len(run.violations)} violations in {time.monotonic() - start:.0f} s", sep="\n", flush=True)
             has_failed = has_failed or bool(run.violations)

@@ -34,7 +34,6 @@ class Rights:
     named: set
     is_sure: bool = True
     secret: str = ""
-    is_inherited: bool = False  # below level 4 they outlive their domain, and the manual does not say which other one they then name
     first: set | None = None  # the domains that they covered when they were made
 
 
@@ -79,8 +78,8 @@ class Link:
 
 
 class Model:
-    def __init__(self, level):
-        self.level, self.clock = level, 0
+    def __init__(self):
+        self.clock = 0
         self.domains, self.tenures = {}, {}  # by name; a tenure is the time of its start
         self.accounts, self.edges, self.tokens, self.links = [], [], {}, []
         self.removed = set()  # names of users and domains
@@ -264,8 +263,7 @@ class Model:
         self.end_sessions(account)
 
     def invite(self, secret, account, maker):
-        if self.level >= 4:
-            self.end([one for one in self.links if one.account is account and not one.ended], "replaced")
+        self.end([one for one in self.links if one.account is account and not one.ended], "replaced")
         self.links.append(Link(secret, account, maker, self.role_of(account)))
 
     def user_suspend(self, account):
@@ -328,8 +326,6 @@ class Model:
             self.shut_out(account, "removal")
         self.doubt([one for one in self.find() if domain_of(one.target) == name])
         for rights in self.all_rights():
-            if self.level < 4 and name in rights.named and len(self.peers(name)) > 1:
-                rights.named, rights.is_inherited = rights.named | self.peers(name), True
             rights.is_sure &= not (name in rights.named and any(name == new for _, new, _ in self.renames))  # they may name only the last
             rights.named.discard(name)
         del self.domains[name]
@@ -346,7 +342,7 @@ class Model:
         if domain.customer == customer:
             return
         is_joining = any(one.customer == customer for one in self.domains.values() if customer)
-        is_leaving = bool(former or (domain.customer and (customer if self.level >= 4 else is_joining)))
+        is_leaving = bool(former or (domain.customer and customer))
         if is_leaving:
             for account in self.users(name):
                 if account.rights:
@@ -355,8 +351,7 @@ class Model:
                 rights.named.discard(name)
         elif domain.customer:  # its customer ceases to exist
             self.doubt([one for one in self.all_rights() if name in one.named])
-        if self.level >= 4:
-            self.end([one for one in links if one.kind != "redirect"], "customer")
+        self.end([one for one in links if one.kind != "redirect"], "customer")
         self.doubt([one for one in links if not one.ended and one.kind not in (*MAPPINGS, "forward")])
         if is_leaving or (is_joining and domain.had_addresses):
             self.begin_tenure(name)

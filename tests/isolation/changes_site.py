@@ -28,7 +28,7 @@ class ProbedSite(Site):
         auth = {"plaintext_networks": ["127.0.0.0/8"], "failures_before_delay": 10000, "failures": 10000, "failure_delay_ms": 0,
                 "trusted_networks": ["127.0.0.0/8"], "argon2_memory_kib": 64, "argon2_passes": 1, "pbkdf2_iterations": 1000}
         milter = {"address": "unix:/nonexistent/milter", "protocols": ["lmtp"], "default_action": "quarantine"}
-        settings = {"compatibility_level": model.level, "auth": auth, "milters": [milter],
+        settings = {"auth": auth, "milters": [milter],
                     "dns": {"resolvers": [resolver], "dnssec": "off"}, "limits": {"errors": 1000}}
         super().__init__(stack, settings | (store or {}), protocols=("smtp", "lmtp", "admin"), binary=binary)
         self.server.address = functools.cache(self.server.address)  # it reads the whole log
@@ -74,7 +74,7 @@ class ProbedSite(Site):
             self.report("rights-moved" if rights and not found & rights.first else "rights", subject,
                         f"{subject} covers {sorted(found)} instead of {sorted(allowed)}")
         elif is_required and rights and found != allowed:
-            if rights.is_sure and not rights.is_inherited:
+            if rights.is_sure:
                 self.report("rights-refused", subject, f"{subject} covers {sorted(found)} instead of {sorted(allowed)}")
             rights.named &= found
         if is_required and rights:

@@ -317,8 +317,6 @@ class Steps:
         is_change = former != customer
         self.site.compare("change", self.log[-1], answer, is_forced, is_forced or not (is_change and (links or widens)))
         if answer and is_change:
-            if links and model.level < 4 and not answer["links"] + answer.get("ended", []):
-                self.report("change-unlisted", name, f"the {links[0].kind} of {links[0].source} is not listed as a link")
             self.moves.append((name, former))
             model.domain_set(name, customer)
 
@@ -459,7 +457,7 @@ class Steps:
             has_left = reason == "leave" and any(now and now.state == "closed" for _, now in pairs)
             are_same = [now and now.id == then.id for then, now in pairs if then]
             is_restored = kind == "link" and are_same and all(are_same)
-            is_barred = has_left or (self.model.level >= 4 and (reason == "customer" or (reason == "removal" and not is_restored)))
+            is_barred = has_left or reason == "customer" or (reason == "removal" and not is_restored)
             is_named = kind == "domain" and any(one["message"].startswith(change["arguments"]["domain"]) for one in answer["warnings"])
             if is_barred or (reason not in ("", "replacement") and change["line"] not in warned and not is_named):
                 text = f"`{change['command']}` undoes a {reason}" + " in silence" * (not is_barred)

@@ -19,35 +19,35 @@ FAULTS_OF_FOURTH = {
 }
 
 
-def check(seed, level, node=None, steps=STEPS):
-    run = Run(seed, level=level, node=node, steps=steps)
-    options = f"--level {level} --steps {steps}" + " --cassandra" * bool(node)
+def check(seed, node=None, steps=STEPS):
+    run = Run(seed, node=node, steps=steps)
+    options = f"--steps {steps}" + " --cassandra" * bool(node)
     with verdict():
         assert run.violations == [], f"replay it with tests/isolation/changes_checker.py {options} --verbose {seed}"
 
 
-@pytest.mark.parametrize(("seed", "level"), [(2, 4), (3, 3)])
-def test_short_seed(seed, level):
-    check(seed, level, steps=20)
+@pytest.mark.parametrize("seed", [2, 3])
+def test_short_seed(seed):
+    check(seed, steps=20)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1, 41))
 def test_seed(seed):
-    check(seed, level=3 if seed % 4 == 0 else 4)
+    check(seed)
 
 
 @pytest.mark.long
 def test_a_seed_on_cassandra():
     with cassandra() as node:
-        check(2, level=4, node=node)
+        check(2, node=node)
 
 
 @pytest.mark.long
 def test_the_faults_of_an_earlier_release_are_found():
     binary, missing = release_binary(FOURTH), dict(FAULTS_OF_FOURTH)
     for seed in range(1, 61):
-        for kind, _ in Run(seed, binary, level=3).violations:
+        for kind, _ in Run(seed, binary).violations:
             missing.pop(kind, None)
         if not missing:
             break

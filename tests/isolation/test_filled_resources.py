@@ -138,9 +138,8 @@ def test_parallel_passwords_are_hashed_two_at_a_time(make):
     assert peak_kib() - before < 3 * hash_kib
 
 
-@pytest.mark.parametrize("level", [3, 4])
-def test_the_limit_of_a_customers_sender_rules_holds_under_parallel_requests(make, level):
-    site = make(level=level)
+def test_the_limit_of_a_customers_sender_rules_holds_under_parallel_requests(make):
+    site = make()
     site.run("sender", "block", "site.example.net", "--domain", "acme.test")
     rules = [{"pattern": f"old{number}.example", "action": "block", "scope": "shop.test", "author": "customer"} for number in range(1995)]
     apply(site.server, json.dumps({"rules": {"sender": rules}}))
@@ -150,7 +149,7 @@ def test_the_limit_of_a_customers_sender_rules_holds_under_parallel_requests(mak
 
     with ThreadPoolExecutor(20) as pool:
         statuses = sorted(pool.map(lambda number: block(site.acme, "acme.test", number), range(20)))
-    assert statuses == ([200] * 5 + [409] * 15 if level == 4 else [200] * 20)
+    assert statuses == [200] * 5 + [409] * 15
     assert block(site.bank, "bank.test", 0) == 200
 
 

@@ -83,12 +83,11 @@ def test_every_stage_is_reported_with_its_macros(make_milter, filtered):
     assert milter.macros("E")["i"].encode() in stored
 
 
-@pytest.mark.parametrize("has_front", [False, True])
-def test_the_macros_name_a_verified_certificate(make_milter, make_server, tmp_path, has_front):
+def test_the_macros_name_a_verified_certificate(make_milter, make_server, tmp_path):
     ca, milter = root_ca(tmp_path), make_milter()
     holder = ca.issue("Ward 7")
     listeners = [{"protocol": "smtp", "address": "127.0.0.1:0", "tls": "starttls", **rule(ca, "optional")}]
-    settings = {"milters": [{"address": milter.address}], "dns": {"resolvers": ["127.0.0.1"]}, "sandbox": {"front_process": has_front}}
+    settings = {"milters": [{"address": milter.address}], "dns": {"resolvers": ["127.0.0.1"]}}
     server = make_server(settings=settings, listeners=listeners)
     context = ssl.create_default_context(cafile=server.authority.certificate)
     for expected in ([None, None], ["Ward 7", "Clinic CA"]):
@@ -315,15 +314,14 @@ def test_quarantine_holds_the_whole_message_until_it_is_released(make_milter, ma
     assert (len(sink.wait()), len(inbox(server)), len(milter.arguments("E"))) == (1, 1, 1)
 
 
-@pytest.mark.parametrize(("level", "keys", "is_held"), [(1, {}, False), (1, {"quarantine_holds": True}, True), (2, {}, True)])
-def test_a_failed_milter_holds_local_copies_from_level_2(make_milter, filtered, level, keys, is_held):
-    server = filtered(make_milter({"C": CLOSE}), default_action="quarantine", settings={"compatibility_level": level}, **keys)
+def test_a_failed_milter_holds_local_copies(make_milter, filtered):
+    server = filtered(make_milter({"C": CLOSE}), default_action="quarantine")
     assert refusal(server) is None
-    assert (len(queued(server, "--state", "quarantined")), len(messages_in(server, "Junk"))) == (is_held, not is_held)
+    assert (len(queued(server, "--state", "quarantined")), len(messages_in(server, "Junk"))) == (1, 0)
 
 
 def test_the_administrator_of_a_domain_sees_its_part_of_quarantined_mail(make_milter, make_server):
-    milters = [{"address": make_milter({"E": packet("q", "a virus") + ACCEPT}).address, "quarantine_holds": True}]
+    milters = [{"address": make_milter({"E": packet("q", "a virus") + ACCEPT}).address}]
     server = make_server(settings={"milters": milters}, listeners=logins.listeners("smtp", "admin"))
     other = f"ann@{delegation.OTHER}"
     server.domain_add(delegation.OTHER)

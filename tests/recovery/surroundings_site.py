@@ -80,7 +80,8 @@ class Site(FaultyMachine):
         for section, keys in changes.items():
             config.setdefault(section, {}).update(keys)
         (self.root / CONFIG).write_text(yaml.safe_dump(config))
-        self.standby.config |= {key: config[key] for key in ("compatibility_level", "mailboxes", "vault", "dns")}
+        self.standby.config["dns"] = config["dns"]
+        self.standby.turned_off = {}
         self.standby.point_at(self.admin_port)
 
     def address(self, protocol, tls="none"):

@@ -51,12 +51,12 @@ class Senders:
 
 
 @contextlib.contextmanager
-def started(level: int = 4, **settings: dict[str, Any]) -> Iterator[Senders]:
+def started(**settings: dict[str, Any]) -> Iterator[Senders]:
     with contextlib.closing(Relay()) as relay:
         route = {"mode": "relay", "relay_host": f"127.0.0.1:{relay.server_address[1]}", "relay_tls": "none"}
         outbound = route | settings.pop("outbound", {"relay_networks": [f"{NETWORK}/32"]})
         listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls} for protocol, tls in PORTS]
-        with Server(settings={"compatibility_level": level, "outbound": outbound, **settings}, listeners=listeners) as server:
+        with Server(settings={"outbound": outbound, **settings}, listeners=listeners) as server:
             server.domain_add("example.org")
             server.user_add(USER, PASSWORD)
             yield Senders(server, relay)

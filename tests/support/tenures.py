@@ -13,9 +13,9 @@ AL, AMY, SAM, BEA, BEN = "al@acme.test", "amy@acme.test", "sam@shop.test", "bea@
 OUTSIDE = "friend@example.net"
 
 
-def make_site(stack: contextlib.ExitStack, level: int = 4, **settings: Any) -> Any:
+def make_site(stack: contextlib.ExitStack, **settings: Any) -> Any:
     """The customer acme has acme.test and shop.test, and the bank has bank.test. Mail that arrives by LMTP is quarantined."""
-    site = domain_reuse.make_site(stack, {"compatibility_level": level, "jmap": {"url": "https://mail.example.org"}, **settings})
+    site = domain_reuse.make_site(stack, {"jmap": {"url": "https://mail.example.org"}, **settings})
     site.run("domain", "set", "all", "--isolation", "on")
     for domain, name in [("acme.test", "acme"), ("shop.test", "acme"), ("bank.test", "bank")]:
         run_all(site, f"domain add {domain}\ndomain set {domain} --customer {name}")

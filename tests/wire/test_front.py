@@ -20,7 +20,6 @@ from support.remedies import accept_event
 
 USER = "ann@example.org"
 PASSWORD = "correct-horse-battery"
-FRONT = {"sandbox": {"front_process": True}}
 
 
 def with_sanitizers(test):
@@ -67,23 +66,16 @@ def logged_in(server, is_tls=True):
 
 @pytest.fixture
 def server():
-    with Server(FRONT) as made:
+    with Server() as made:
         made.domain_add("example.org")
         made.user_add(USER, PASSWORD)
         yield made
 
 
-@pytest.mark.parametrize("level, has_front", [(2, False), (3, True)])
-def test_it_is_the_default_from_level_3(monkeypatch, level, has_front):
-    monkeypatch.delenv("POSTHOUSE_TEST_FRONT", raising=False)
-    with Server({"compatibility_level": level}) as server:
-        assert bool(server.events("front-started")) == has_front
-
-
 @pytest.mark.unsanitized
 def test_it_has_no_privileges_and_no_secrets(monkeypatch):
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "not for the front")
-    with Server({"sandbox": {"front_process": True, "front_user": "daemon"}}) as server:
+    with Server({"sandbox": {"front_user": "daemon"}}) as server:
         pid = front_pid(server)
         uid = pwd.getpwnam("daemon").pw_uid if os.geteuid() == 0 else os.geteuid()
         state = status(pid)
@@ -265,7 +257,7 @@ def test_close_notify_is_answered(server):
 
 
 def test_everything_works_when_a_forbidden_call_would_kill_it():
-    with Server({"sandbox": {"front_process": True, "seccomp": "kill"}}) as server:
+    with Server({"sandbox": {"seccomp": "kill"}}) as server:
         server.domain_add("example.org")
         server.user_add(USER, PASSWORD)
         server.cli("reload")

@@ -21,7 +21,7 @@ ANY = "127.0.0.1:0"
 
 
 def hostile_server(settings, listeners):
-    server = Server({**settings, "sandbox": {"front_process": True, **settings.get("sandbox", {})}}, listeners)
+    server = Server(settings, listeners)
     server.directory.chmod(0o755)
     server.prefix = preload.prefix(SOURCE, server.directory)
     return server

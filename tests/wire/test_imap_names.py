@@ -16,8 +16,8 @@ ANN, BO, CY = "ann@example.org", "bo@example.org", "cy@example.org"
 
 @pytest.fixture
 def site(make_server):
-    def make(level):
-        server = make_server(settings={"compatibility_level": level, "mailboxes": {"separator": "/"}})
+    def make():
+        server = make_server(settings={"mailboxes": {"separator": "/"}})
         for user in (ANN, BO, CY):
             server.user_add(user, PASSWORD)
         return server
@@ -62,7 +62,7 @@ def generated_name(rng, number):
 
 @pytest.mark.parametrize("enabled", [b"", b"UTF8=ACCEPT", b"IMAP4rev2"])
 def test_every_command_takes_every_spelling_and_answers_in_it(site, enabled):
-    server = site(3)
+    server = site()
     rng = random.Random(enabled)
     with Session(server, enabled=enabled) as client, Session(server, enabled=enabled) as watcher, Session(server, BO, enabled) as guest:
 
@@ -110,8 +110,8 @@ def test_every_command_takes_every_spelling_and_answers_in_it(site, enabled):
 
 
 @pytest.mark.parametrize("enabled", [b"", b"UTF8=ACCEPT"])
-def test_level_4_refuses_a_new_name_that_the_client_would_not_find_again(site, enabled):
-    server = site(4)
+def test_a_new_name_that_the_client_would_not_find_again_is_refused(site, enabled):
+    server = site()
     with Session(server, enabled=enabled) as client, Session(server, enabled=b"IMAP4rev2") as modern:
         client.ask(b"CREATE inbox/Tea")
         for command in (b"CREATE %s", b"RENAME INBOX/Tea %s"):
@@ -137,7 +137,7 @@ def test_a_pattern_that_cannot_be_decoded_matches_nothing(account):
     "command", [b'LIST "" * RETURN (STATUS (UIDVALIDITY))', b"NOTIFY SET STATUS (personal (MessageNew MessageExpunge))"]
 )
 def test_an_unused_inbox_keeps_the_uidvalidity_that_was_listed(site, command):
-    with Session(site(0)) as client:
+    with Session(site()) as client:
         (listed,) = [words[2][-1] for words in client.ask(command) if words[0] == b"STATUS"]
         client.ask(b"NOTIFY NONE")
         client.ask(b"CREATE Other")
@@ -145,7 +145,7 @@ def test_an_unused_inbox_keeps_the_uidvalidity_that_was_listed(site, command):
 
 
 def test_xlist_and_lsub_show_special_uses(site):
-    with Session(site(0)) as client:
+    with Session(site()) as client:
         for command in (b"CREATE Sent", b"CREATE Werbung (USE (\\Junk))", b"SUBSCRIBE Sent", b"SUBSCRIBE Werbung"):
             client.ask(command)
         assert b"XLIST" in client.ask(b"CAPABILITY")[0]
@@ -161,22 +161,20 @@ NAMES = {
 }
 
 
-@pytest.mark.parametrize("level", [3, 4])
-def test_the_first_known_name_has_the_use(site, level):
-    rng = random.Random(level)
+def test_the_first_known_name_has_the_use(site):
+    rng = random.Random(4)
     existing = set()
-    with Session(site(level)) as client:
+    with Session(site()) as client:
         for _ in range(60):
             name = rng.choice([name for names in NAMES.values() for name in names])
             client.ask(b"DELETE %s" if name in existing else b"CREATE %s", name)
             existing ^= {name}
-            counting = existing if level == 4 else existing & {"Archive", "Junk", "Spam", "Sent", "Trash"}
-            expected = {min(counting & set(names), key=names.index): {use} for use, names in NAMES.items() if counting & set(names)}
+            expected = {min(existing & set(names), key=names.index): {use} for use, names in NAMES.items() if existing & set(names)}
             assert {name: uses for name, uses in client.attributes().items() if uses} == expected
 
 
 def test_retention_preview_names_a_second_trash_folder(site):
-    server = site(4)
+    server = site()
 
     def warnings():
         return [line for line in server.cli("retention", "preview").stderr.decode().splitlines() if "does not cover" in line]
@@ -193,9 +191,8 @@ def test_retention_preview_names_a_second_trash_folder(site):
     assert warnings() == []
 
 
-@pytest.mark.parametrize("level", [3, 4])
-def test_what_an_administrator_gives_starts_subscribed(site, level):
-    server = site(level)
+def test_what_an_administrator_gives_starts_subscribed(site):
+    server = site()
     server.alias_add("team@example.org", CY, "group")
     server.cli("mailbox", "create", ANN, "Plans")
     server.cli("mailbox", "grant", ANN, "Plans", BO, "lr")
@@ -204,11 +201,11 @@ def test_what_an_administrator_gives_starts_subscribed(site, level):
     with Session(server) as ann, Session(server, BO) as bo, Session(server, CY) as cy:
         ann.ask(b"CREATE Unasked")
         ann.ask(b"SETACL Unasked bo lr")
-        expected = [["Plans"], [shared + "Plans"], [shared + "Plans"]] if level == 4 else [[], [], []]
+        expected = [["Plans"], [shared + "Plans"], [shared + "Plans"]]
         assert [list(one.attributes(b"LSUB")) for one in (ann, bo, cy)] == expected
         bo.ask(b"UNSUBSCRIBE %s", shared + "Plans")
         ann.ask(b"RENAME Plans Ideas")
-        assert [list(one.attributes(b"LSUB")) for one in (bo, cy)] == [[], [shared + "Ideas"] * (level == 4)]
+        assert [list(one.attributes(b"LSUB")) for one in (bo, cy)] == [[], [shared + "Ideas"]]
         bo.ask(b"SUBSCRIBE %s", shared + "Ideas")
         server.cli("mailbox", "revoke", ANN, "Ideas", "group=team@example.org")
         assert [list(one.attributes(b"LSUB")) for one in (bo, cy)] == [[shared + "Ideas"], []]

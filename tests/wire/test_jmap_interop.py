@@ -199,9 +199,9 @@ def test_an_event_source_can_reconnect_from_another_origin(jmap):
     assert {"last-event-id", "cache-control", "authorization"} <= set(response.headers["Access-Control-Allow-Headers"].lower().split(", "))
 
 
-def test_configured_origins_and_the_upload_status_of_level_1():
+def test_configured_origins_and_the_upload_status():
     server = WireServer("jmap")
-    server.config.update(compatibility_level=1, jmap={"websocket_origins": ["https://Webmail.example.org:443/", "http://localhost:8080"]})
+    server.config.update(jmap={"websocket_origins": ["https://Webmail.example.org:443/", "http://localhost:8080"]})
     server.write_config()
     with server:
         server.domain_add("example.org")
@@ -219,7 +219,3 @@ def test_configured_origins_and_the_upload_status_of_level_1():
                 websocket.create_connection(url, timeout=60, subprotocols=["jmap"], header=jmap.headers, origin=origin)
         refused = server.cli("--set", "jmap.websocket_origins=[webmail.example.org]", "check-config", check=False)
         assert b"an origin such as" in refused.stderr
-
-
-def test_the_upload_status_of_level_0(jmap):
-    assert jmap.http("POST", f"/jmap/upload/{jmap.account}/", b"a")[0].status == 201

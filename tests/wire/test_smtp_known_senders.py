@@ -32,31 +32,27 @@ def limits_of(site, kind):
 
 STRICT = (100, 109, 550)
 SHARED_KEYS = {"useless_commands": 20, "bare_newline": "reject"}
-OWN_KEYS = {"known_may_idle": True, "known_newline_repair": True}
 
 
 @pytest.mark.parametrize(
-    ("level", "limits", "smtp", "stranger", "known"),
+    ("limits", "smtp", "stranger", "known"),
     [
-        (4, {}, {}, STRICT, (1000, 300, 250)),
-        (3, {}, {}, STRICT, STRICT),
-        (3, {"known_recipients": 120}, OWN_KEYS, STRICT, (120, 300, 250)),
-        (4, {"recipients": 7, "errors": 3}, SHARED_KEYS, (7, 22, 550), (7, 22, 550)),
-        (4, {"recipients": 7, "known_recipients": 9}, SHARED_KEYS | OWN_KEYS, (7, 29, 550), (9, 300, 250)),
+        ({}, {}, STRICT, (1000, 300, 250)),
+        ({"recipients": 7, "errors": 3}, SHARED_KEYS, (7, 22, 550), (1000, 300, 250)),
+        ({"recipients": 7, "known_recipients": 9}, SHARED_KEYS, (7, 29, 550), (9, 300, 250)),
     ],
 )
-def test_the_table_of_limits(level, limits, smtp, stranger, known):
-    with started(level, limits=limits, smtp=smtp) as site:
+def test_the_table_of_limits(limits, smtp, stranger, known):
+    with started(limits=limits, smtp=smtp) as site:
         assert limits_of(site, "stranger") == stranger
         assert {kind: limits_of(site, kind) for kind in KNOWN} == dict.fromkeys(KNOWN, known)
         with site.connect("guest") as client:
             assert next(number for number in range(300) if client.noop()[0] != 250) == stranger[1]
 
 
-@pytest.mark.parametrize("level", [0, 4])
-def test_refused_recipients_end_only_the_session_of_a_stranger(level):
+def test_refused_recipients_end_only_the_session_of_a_stranger():
     forms = ["<gone{}@example.org>", "<a b{}@example.org>", "<r{}@example.org> COLOR=red", "<{}"]
-    with started(level) as site:
+    with started() as site:
         for seed, kind in enumerate(KNOWN):
             choose = random.Random(seed).choice
             with site.connect(kind) as client:
@@ -122,9 +118,8 @@ def test_repaired_line_ends_smuggle_nothing():
         assert {recipient: text.split(b"\r\n\r\n", 1)[1] for recipient, text in site.relayed(80).items()} == expected
 
 
-@pytest.mark.parametrize("level", [2, 4], ids=["one process", "front process"])
-def test_the_wrong_port_is_named(level):
-    with started(level) as site:
+def test_the_wrong_port_is_named():
+    with started() as site:
         for protocol in ("submission", "smtp"):
             address = site.server.address(protocol)
             with socket.create_connection(address, timeout=60) as plain, pytest.raises((ssl.SSLError, ConnectionError)):
