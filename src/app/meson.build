@@ -171,7 +171,9 @@ sources = files(
   'storage/site_files.c',
   'storage/site_omissions.c',
   'storage/site_restore.c',
+  'storage/store_owner.c',
   'storage/store_record.c',
+  'storage/upgrade.c',
 )
 sources += with_cassandra ? files('storage/cassandra.c', 'storage/cassandra_profile.c', 'storage/cassandra_reader.c') : files('storage/cassandra_absent.c')
 needs = [cyaml, yaml, jansson, openssl, seccomp, systemd]

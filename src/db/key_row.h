@@ -2,7 +2,7 @@
 /*
  * The row of the table `settings` that holds an encrypted store's data key. store/key/key_row.h defines its text.
  *
- * It is written when the store is created. The store is also marked in a way that earlier releases refuse, so a lost row does not make
+ * It is written when the store is created. The store is also marked as encrypted, so a lost row does not make
  * it look unencrypted. Passes do not copy `settings`.
  *
  * On Cassandra a change is agreed by consensus in every profile, and is on a quorum of every datacenter when the call returns.

@@ -62,7 +62,6 @@ sources = files(
   'sqlite/reset_guard.c',
   'sqlite/salvage.c',
   'sqlite/schema.c',
-  'sqlite/summaries.c',
   'sqlite/text_index.c',
   'sqlite/wipe.c',
   'sqlite/writer.c',

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The journal on SQLite: one row for each message, replaced by each snapshot. One process owns the store, so there is no takeover.
- *
- * The first message raises the schema version in its own transaction, so that an older program refuses a store with queued content.
- * Closing an empty queue lowers it again. The version of a finalized store is higher, and never changes.
  */
 #include "base/local.h"
 #include "base/mem.h"
@@ -11,15 +8,13 @@
 #include "db/statement_ids.h"
 #include "queue/queue-private.h"
 
-enum { LOAD_PAGE_ROWS = 1024, QUEUED_MAIL_VERSION = 6 };
+enum { LOAD_PAGE_ROWS = 1024 };
 
 struct sqlite_journal {
     struct ph_journal base;
     struct ph_queue *queue;
     const struct ph_queue_options *options;
-    _Atomic bool is_version_raised;
-    _Atomic bool may_be_raised; /* also by a plan whose outcome is unknown */
-    pthread_mutex_t act_lock;   /* so that a request cannot adopt a row that another has just deleted */
+    pthread_mutex_t act_lock; /* so that a request cannot adopt a row that another has just deleted */
 };
 
 /* ---- Reading ---- */
@@ -103,33 +98,13 @@ static int start(struct ph_journal *base, struct ph_error *err)
 
 /* ---- Writing ---- */
 
-struct version_hook {
-    struct ph_plan_hook hook;
-    struct sqlite_journal *journal;
-};
-
-static void note_version(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
-{
-    (void)plan;
-    if (result == PH_OK) {
-        ((struct version_hook *)hook)->journal->is_version_raised = true;
-    }
-}
-
 static int add(struct ph_journal *base, struct ph_plan *plan, struct ph_journal_entry *entry,
                struct ph_error *err)
 {
+    (void)base;
     (void)err;
-    struct sqlite_journal *journal = (struct sqlite_journal *)base;
     ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_QUEUE_INSERT, ph_uuid_value(&entry->id),
                 ph_blob_id_value(&entry->content), ph_blob(entry->record));
-    if (!journal->is_version_raised) {
-        struct version_hook *hook = ph_arena_alloc(plan->arena, sizeof *hook);
-        *hook = (struct version_hook){{.done = note_version}, journal};
-        journal->may_be_raised = true;
-        ph_plan_add_values(plan, PH_STAGE_END, PH_STMT_QUEUE_VERSION_RAISE, 0, NULL, 0);
-        ph_plan_hook_add(plan, &hook->hook);
-    }
     return PH_OK;
 }
 
@@ -199,38 +174,10 @@ static bool is_owner(struct ph_journal *base)
     return true;
 }
 
-static int ignore_row(const struct ph_journal_entry *entry, const char *owner, void *ctx,
-                      struct ph_error *err)
-{
-    (void)entry;
-    (void)owner;
-    (void)ctx;
-    (void)err;
-    return PH_OK;
-}
-
-/* After a failure the version stays raised, which is safe; the next close tries again. */
-static void lower_version_if_empty(struct sqlite_journal *journal)
-{
-    struct ph_error ignored = {0};
-    unsigned count = 0;
-    if (visit_page(journal, NULL, 1, ignore_row, NULL, &count, &ignored) != PH_OK || count > 0) {
-        return;
-    }
-    PH_LOCAL_ARENA(arena);
-    struct ph_plan plan;
-    ph_plan_init(&plan, &arena);
-    ph_plan_add_values(&plan, PH_STAGE_END, PH_STMT_QUEUE_VERSION_LOWER, 0, NULL, 0);
-    (void)!ph_db_apply(journal->options->db, &plan, &ignored);
-}
-
 static void close_journal(struct ph_journal *base, bool is_complete)
 {
     (void)is_complete;
     struct sqlite_journal *journal = (struct sqlite_journal *)base;
-    if (journal->may_be_raised) {
-        lower_version_if_empty(journal);
-    }
     pthread_mutex_destroy(&journal->act_lock);
     free(journal);
 }
@@ -250,23 +197,11 @@ static const struct ph_journal_ops ops = {
 int ph_sqlite_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,
                            struct ph_journal **out_journal, struct ph_error *err)
 {
-    struct ph_rows *rows = NULL;
-    int64_t version = 0;
-    int result = ph_db_query_values(options->db, PH_STMT_QUEUE_VERSION_GET, NULL, 0, &rows, err);
-    if (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {
-        (void)ph_row_i64(rows, 0, &version);
-        result = PH_OK;
-    }
-    ph_rows_end(&rows);
-    if (result != PH_OK) {
-        return result;
-    }
+    (void)err;
     struct sqlite_journal *journal = ph_zalloc(sizeof *journal);
     journal->base.ops = &ops;
     journal->queue = queue;
     journal->options = options;
-    journal->is_version_raised = version >= QUEUED_MAIL_VERSION;
-    journal->may_be_raised = version == QUEUED_MAIL_VERSION;
     pthread_mutex_init(&journal->act_lock, NULL);
     *out_journal = &journal->base;
     return PH_OK;

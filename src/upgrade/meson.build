@@ -9,6 +9,7 @@ unit_tests += files('config_test.c')
 fuzzers += files('config/fuzz_old_config.c')
 
 # SQLite.
+sources += files('sqlite.c', 'sqlite_summaries.c')
 
 # Cassandra.
 

@@ -29,6 +29,11 @@ enum ph_upgrade_state {
     PH_UPGRADE_DONE,
 };
 
+static inline bool ph_upgrade_is_due(enum ph_upgrade_state state)
+{
+    return state == PH_UPGRADE_NEEDED || state == PH_UPGRADE_BEGUN;
+}
+
 /* The facts about the old site that `begin` and `config` overwrite. */
 struct ph_upgrade_origin {
     unsigned level;          /* the compatibility_level of the old configuration */

@@ -5,15 +5,17 @@
  */
 #include <stdlib.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include <jansson.h>
 
 #include "app/cli/cli.h"
 #include "app/command/check_config.h"
 #include "app/command/terminal.h"
-#include "app/storage/channel.h"
 #include "app/storage/encryption.h"
 #include "app/storage/schema.h"
+#include "app/storage/upgrade.h"
+#include "base/local.h"
 #include "db/cassandra/cql.h"
 
 /* ---- What was found ---- */
@@ -32,8 +34,17 @@ static void print_finding(const char *text, const char *statement, void *ctx)
     if (report->is_creation && statement != NULL) {
         report->created++;
     } else if (!ph_cli_has(report->call, PH_CLI_JSON)) {
-        printf(statement == NULL ? "%s\n" : "%s\n    %s;\n", text, statement);
+        const bool is_file = statement != NULL && strchr(statement, '\n') != NULL;
+        printf(statement == NULL ? "%s\n" : is_file ? "%s\n%s" : "%s\n    %s;\n", text, statement);
         fflush(stdout); /* a long command says some things long before its end */
+    }
+}
+
+static void print_json(const struct report *report, int result)
+{
+    if (ph_cli_has(report->call, PH_CLI_JSON) && (result == PH_OK || json_array_size(report->items) > 0)) {
+        json_dumpf(report->items, stdout, JSON_INDENT(2));
+        fputc('\n', stdout);
     }
 }
 
@@ -114,37 +125,10 @@ static int run_request(const struct ph_config *config, struct ph_app_schema_requ
     return result == PH_OK && key_row.is_encrypted ? check_key(config, err) : result;
 }
 
-/* No release that hides mailboxes can run any more. The keyspace is finalized even if this fails. */
-static void recover_mailboxes(const struct ph_config *config, struct report *report)
-{
-    struct ph_channel *channel = NULL;
-    struct ph_error err = {0};
-    json_t *answer = NULL;
-    char text[sizeof err.text + 128];
-    int result = ph_channel_open(config, &channel, &err);
-    result = result == PH_OK
-                 ? ph_channel_ask(channel, "mailbox recover", json_object(), NULL, NULL, &answer, &err)
-                 : result;
-    const json_int_t count = json_integer_value(json_object_get(answer, "mailboxes"));
-    if (result != PH_OK) {
-        (void)snprintf(
-            text, sizeof text,
-            "cannot look for hidden mailboxes, so run `posthouse solve-mailbox-inconsistencies`: %s",
-            err.text);
-        print_advice(text, report);
-    } else if (count > 0) {
-        (void)snprintf(text, sizeof text, "hidden mailboxes that their owners can see again: %lld",
-                       (long long)count);
-        print_finding(text, NULL, report);
-    }
-    json_decref(answer);
-    ph_channel_close(&channel);
-}
-
 static int work(const struct ph_cli_call *call, const struct ph_config *config, enum ph_app_schema_work work,
-                struct ph_error *err)
+                json_t *items, struct ph_error *err)
 {
-    struct report report = {.call = call, .items = json_array(), .is_creation = work == PH_APP_SCHEMA_CREATE};
+    struct report report = {.call = call, .items = items, .is_creation = work == PH_APP_SCHEMA_CREATE};
     struct ph_replication replication[DATACENTERS_MAX];
     struct ph_app_schema_request request = {
         .work = work,
@@ -166,36 +150,45 @@ static int work(const struct ph_cli_call *call, const struct ph_config *config, 
                          "schema create: expected --replication with the replication factor of each "
                          "datacenter, such as dc1=3,dc2=3");
     }
-    if (result == PH_OK && request.is_dry_run && !request.is_change) {
-        result = ph_fail(err, PH_EINVALID,
-                         "--dry-run requires --profile; run `posthouse schema check` to see what else an "
-                         "upgrade would change");
-    }
     bool is_usage = result != PH_OK;
     if (result == PH_OK) {
         result = run_request(config, request, &report, err);
-    }
-    if (result == PH_OK && work == PH_APP_SCHEMA_FINALIZE &&
-        config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA) {
-        recover_mailboxes(config, &report);
     }
     int code = result == PH_OK ? EX_OK : is_usage ? EX_USAGE : ph_cli_exit_code(result);
     if (result == PH_OK && work == PH_APP_SCHEMA_CHECK && json_array_size(report.items) > 0) {
         code = EX_DATAERR;
     }
-    if (ph_cli_has(call, PH_CLI_JSON) && (result == PH_OK || json_array_size(report.items) > 0)) {
-        json_dumpf(report.items, stdout, JSON_INDENT(2));
-        fputc('\n', stdout);
-    }
+    print_json(&report, result);
     if (result != PH_OK) {
         (void)ph_cli_report(call, err);
     } else if (report.is_creation && !ph_cli_has(call, PH_CLI_JSON)) {
         printf("keyspace %s is ready; tables, types and columns added: %zu\n", request.keyspace.name,
                report.created);
     }
-    json_decref(report.items);
     free(text);
     return code;
+}
+
+/* Converts the store and the configuration file. Returns an exit code. */
+static int upgrade(const struct ph_cli_call *call, bool is_restored, json_t *items)
+{
+    struct report report = {.call = call, .items = items};
+    const struct ph_upgrade_report lines = {ph_cli_has(call, PH_CLI_DRY_RUN), print_finding, &report};
+    const struct ph_app_upgrade_request request = {
+        .source = {ph_cli_config_path(call), call->overrides, call->override_count},
+        .report = &lines,
+        .is_restored = is_restored,
+    };
+    PH_LOCAL_BUF(problems, PH_CONFIG_PROBLEMS_MAX);
+    struct ph_error err = {0};
+    const int result = ph_app_upgrade(&request, &problems, &err);
+    if (!is_restored || result != PH_OK) {
+        print_json(&report, result);
+    }
+    if (problems.len > 0 || (result != PH_OK && access(request.source.path, R_OK) != 0)) {
+        return ph_cli_report_config(call, &problems, &err);
+    }
+    return result == PH_OK ? EX_OK : ph_cli_report(call, &err);
 }
 
 /* ---- statements ---- */
@@ -331,12 +324,12 @@ static enum ph_app_schema_work work_of(const char *word)
         [PH_APP_SCHEMA_CHECK] = "check",
         [PH_APP_SCHEMA_UPGRADE] = "upgrade",
         [PH_APP_SCHEMA_RESTORED] = "restored",
-        [PH_APP_SCHEMA_FINALIZE] = "finalize",
         [PH_APP_SCHEMA_STOP_DERIVED] = "stop-derived",
         [PH_APP_SCHEMA_CONFIRM_REPLICATION] = "confirm-replication",
     };
     unsigned work = 0;
-    while (work + 1 < sizeof words / sizeof words[0] && strcmp(words[work], word) != 0) {
+    while (work + 1 < sizeof words / sizeof words[0] &&
+           (words[work] == NULL || strcmp(words[work], word) != 0)) {
         work++;
     }
     return (enum ph_app_schema_work)work;
@@ -344,17 +337,23 @@ static enum ph_app_schema_work work_of(const char *word)
 
 int ph_cli_schema(const struct ph_cli_call *call)
 {
+    const char *what = call->command->name + strlen("schema ");
+    json_auto_t *items = json_array();
+    if (strcmp(what, "upgrade") == 0 && !ph_cli_has(call, PH_CLI_PROFILE)) {
+        return upgrade(call, false, items);
+    }
+    /* A snapshot may be from before an upgrade. */
+    int code = strcmp(what, "restored") == 0 ? upgrade(call, true, items) : EX_OK;
     struct ph_config *config = NULL;
-    int code = ph_cli_load_config(call, &config);
+    code = code == EX_OK ? ph_cli_load_config(call, &config) : code;
     if (code != EX_OK) {
         return code;
     }
     struct ph_error err = {0};
-    const char *what = call->command->name + strlen("schema ");
     if (strcmp(what, "statements") == 0) {
         code = statements(call, config, &err);
     } else {
-        code = work(call, config, work_of(what), &err);
+        code = work(call, config, work_of(what), items, &err);
     }
     ph_config_free(&config);
     return code;

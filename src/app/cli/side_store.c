@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "app/storage/layers.h"
+#include "app/storage/upgrade.h"
 #include "base/local.h"
 #include "base/mem.h"
 
@@ -52,6 +53,7 @@ int ph_side_store_open(struct ph_side_store *store, const struct ph_config *conf
     root->audit.days = 0;
     root->log.level = PH_CONFIG_LOG_ERROR;
     int result = separator == '\0' ? check_exists(&store->config, err) : PH_OK;
+    result = result == PH_OK ? ph_app_upgrade_copy(&store->config, err) : result;
     result = result == PH_OK ? ph_channel_open_store(&store->config, &store->channel, err) : result;
     if (result != PH_OK) {
         ph_side_store_close(store);

@@ -22,7 +22,7 @@ struct ph_master_key *ph_side_store_key(const struct ph_config *config);
 
 /* Opens the store in DIRECTORY, with the other settings of CONFIG, which is borrowed. With SEPARATOR '.' or '/' a missing store
  * is created with that hierarchy separator; with '\0' the store must exist. If CONFIG has a key, a new store is encrypted with a data
- * key of its own. PH_EBUSY: another process has it. */
+ * key of its own. A store of another format is converted in place, so DIRECTORY must be the command's own. PH_EBUSY: another process has it. */
 int ph_side_store_open(struct ph_side_store *store, const struct ph_config *config, const char *directory,
                        char separator, struct ph_error *err) PH_MUST_USE;
 void ph_side_store_close(struct ph_side_store *store);

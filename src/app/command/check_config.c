@@ -35,6 +35,21 @@ static void print_problems(const struct ph_cli_call *call, const struct ph_buf *
     json_decref(all);
 }
 
+int ph_cli_report_config(const struct ph_cli_call *call, const struct ph_buf *problems, struct ph_error *err)
+{
+    if (problems->len > 0) {
+        print_problems(call, problems);
+        return EX_CONFIG;
+    }
+    if (err->code == PH_ENOTFOUND && !ph_cli_has(call, PH_CLI_CONFIG)) {
+        (void)ph_fail(err, PH_ENOTFOUND,
+                      "no configuration: %s does not exist, and no --config FILE was given",
+                      ph_cli_config_path(call));
+    }
+    (void)ph_cli_report(call, err);
+    return EX_CONFIG;
+}
+
 int ph_cli_load_config(const struct ph_cli_call *call, struct ph_config **out_config)
 {
     struct ph_config_source source = {
@@ -46,15 +61,7 @@ int ph_cli_load_config(const struct ph_cli_call *call, struct ph_config **out_co
     struct ph_error err = {0};
     int result = ph_config_load(&source, out_config, &problems, &err);
     if (result != PH_OK) {
-        if (problems.len > 0) {
-            print_problems(call, &problems);
-        } else if (result == PH_ENOTFOUND && !ph_cli_has(call, PH_CLI_CONFIG)) {
-            (void)ph_fail(&err, result, "no configuration: %s does not exist, and no --config FILE was given",
-                          source.path);
-            (void)ph_cli_report(call, &err);
-        } else {
-            (void)ph_cli_report(call, &err);
-        }
+        (void)ph_cli_report_config(call, &problems, &err);
     }
     if (result == PH_OK) {
         ph_config_read_keys(*out_config, call->values[PH_CLI_ENCRYPTION_KEY]);

@@ -12,6 +12,8 @@
 /* Loads what CALL names. The result is an exit code: EX_OK, or EX_CONFIG after every problem was printed to standard
  * error. */
 int ph_cli_load_config(const struct ph_cli_call *call, struct ph_config **out_config) PH_MUST_USE;
+/* Prints why ph_config_load has failed, and returns EX_CONFIG. */
+int ph_cli_report_config(const struct ph_cli_call *call, const struct ph_buf *problems, struct ph_error *err);
 
 /* The certificates; *OUT_TLS stays NULL where none is configured. */
 int ph_config_tls(const struct ph_config *config, struct ph_tls_context **out_tls,

@@ -4,14 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/fsuid.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "admin/client.h"
 #include "admin/operations/run.h"
 #include "app/command/call.h"
 #include "app/storage/layers.h"
+#include "app/storage/store_owner.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -23,53 +21,15 @@ struct ph_channel {
     struct ph_log log;
     struct ph_layers layers;
     struct ph_admin admin;
-    bool is_split; /* we are root and the store is somebody else's */
-    uid_t owner;
-    gid_t group;
+    struct ph_store_owner owner;
     bool has_warned;
 };
-
-/* ---- Who we are towards the file system; the store's threads are made as its owner and stay it ---- */
-
-static void enter_store(const struct ph_channel *channel)
-{
-    if (channel->is_split) {
-        setfsgid(channel->group);
-        setfsuid(channel->owner);
-    }
-}
-
-static void leave_store(const struct ph_channel *channel)
-{
-    if (channel->is_split) {
-        setfsuid(geteuid());
-        setfsgid(getegid());
-    }
-}
-
-static int find_owner(struct ph_channel *channel, struct ph_error *err)
-{
-    struct stat info;
-    if (geteuid() != 0 || stat(channel->config->root->data_dir, &info) != 0 || info.st_uid == 0) {
-        return PH_OK;
-    }
-    channel->owner = info.st_uid;
-    channel->group = info.st_gid;
-    channel->is_split = true;
-    enter_store(channel);
-    /* The call tells who one was before, and changes nothing for an id that cannot be. */
-    bool is_owner = setfsuid((uid_t)-1) == (int)channel->owner && setfsgid((gid_t)-1) == (int)channel->group;
-    leave_store(channel);
-    return is_owner ? PH_OK
-                    : ph_fail(err, PH_EDENIED, "cannot switch to the owner of %.160s",
-                              channel->config->root->data_dir);
-}
 
 /* ---- There or here ---- */
 
 static int open_here(struct ph_channel *channel, struct ph_error *err)
 {
-    int result = find_owner(channel, err);
+    int result = ph_store_owner_find(channel->config->root->data_dir, &channel->owner, err);
     if (result != PH_OK) {
         return result;
     }
@@ -77,9 +37,9 @@ static int open_here(struct ph_channel *channel, struct ph_error *err)
     if (channel->log.level < PH_LOG_WARNING) {
         channel->log.level = PH_LOG_WARNING;
     }
-    enter_store(channel);
+    ph_store_owner_enter(&channel->owner);
     result = ph_layers_open(&channel->layers, channel->config, &channel->log, true, err);
-    leave_store(channel);
+    ph_store_owner_leave(&channel->owner);
     if (result == PH_OK) {
         channel->admin = ph_layers_admin(&channel->layers);
     }
@@ -147,12 +107,12 @@ const struct ph_admin *ph_channel_admin(const struct ph_channel *channel)
 
 void ph_channel_enter(const struct ph_channel *channel)
 {
-    enter_store(channel);
+    ph_store_owner_enter(&channel->owner);
 }
 
 void ph_channel_leave(const struct ph_channel *channel)
 {
-    leave_store(channel);
+    ph_store_owner_leave(&channel->owner);
 }
 
 void ph_channel_close(struct ph_channel **channel_ptr)
@@ -165,9 +125,9 @@ void ph_channel_close(struct ph_channel **channel_ptr)
     if (channel->client != NULL) {
         ph_admin_disconnect(&channel->client);
     } else {
-        enter_store(channel);
+        ph_store_owner_enter(&channel->owner);
         ph_layers_close(&channel->layers);
-        leave_store(channel);
+        ph_store_owner_leave(&channel->owner);
     }
     free(channel);
 }
@@ -181,27 +141,27 @@ struct own_sink {
 static int own_item(void *ctx, json_t *item, struct ph_error *err)
 {
     const struct own_sink *own = ctx;
-    leave_store(own->channel);
+    ph_store_owner_leave(&own->channel->owner);
     int result = own->sink->item(own->sink->ctx, item, err);
-    enter_store(own->channel);
+    ph_store_owner_enter(&own->channel->owner);
     return result;
 }
 
 static int own_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
 {
     const struct own_sink *own = ctx;
-    leave_store(own->channel);
+    ph_store_owner_leave(&own->channel->owner);
     int result = own->sink->octets(own->sink->ctx, octets, err);
-    enter_store(own->channel);
+    ph_store_owner_enter(&own->channel->owner);
     return result;
 }
 
 static int own_progress(void *ctx, json_t *report, struct ph_error *err)
 {
     const struct own_sink *own = ctx;
-    leave_store(own->channel);
+    ph_store_owner_leave(&own->channel->owner);
     int result = own->sink->progress(own->sink->ctx, report, err);
-    enter_store(own->channel);
+    ph_store_owner_enter(&own->channel->owner);
     return result;
 }
 
@@ -243,9 +203,9 @@ int ph_channel_ask(struct ph_channel *channel, const char *operation, json_t *ar
         struct own_sink own = {channel, sink};
         const struct ph_admin_sink outer = {&own, own_item, own_octets,
                                             sink->progress == NULL ? NULL : own_progress};
-        enter_store(channel);
+        ph_store_owner_enter(&channel->owner);
         result = ph_admin_run(&channel->admin, &request, &outer, out_result, err);
-        leave_store(channel);
+        ph_store_owner_leave(&channel->owner);
     }
     json_decref(arguments);
     warn_of_unseen_mail(channel, operation, result == PH_OK ? *out_result : NULL);

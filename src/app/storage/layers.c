@@ -34,6 +34,7 @@
 #include "blob/segment/store.h"
 #include "blob/spool_pool.h"
 #include "db/encryption.h"
+#include "db/format.h"
 #include "db/optional.h"
 #include "db/separator.h"
 #include "db/sqlite/sqlite.h"
@@ -99,6 +100,7 @@ static int open_sqlite(struct ph_layers *layers, struct ph_error *err)
         .checkpoint_bytes = root->store.checkpoint_bytes,
         .reserve_bytes = root->store.reserve_bytes,
         .has_slash_separator = root->mailboxes.separator == PH_CONFIG_SEPARATOR_SLASH,
+        .is_upgrading = layers->config->is_upgrading,
         .keeps_wal = !layers->config->is_side_store,
         .clock = &ph_clock_system,
         .log = layers->log,
@@ -123,17 +125,23 @@ static int make_directory(const char *path, struct ph_error *err)
     return PH_OK;
 }
 
+static int open_cassandra(struct ph_layers *layers, struct ph_error *err)
+{
+    const struct ph_config *config = layers->config;
+    if (!config->is_upgrading && ph_layers_is_old_machine(config)) {
+        return ph_fail(
+            err, PH_EINVALID,
+            "the configuration of this machine has not been converted to format %d: " PH_DB_UPGRADE_ADVICE,
+            PH_DB_FORMAT);
+    }
+    PH_TRY(ph_app_cassandra_open(config, layers->log, layers->is_brief, &layers->db, err));
+    PH_TRY(make_directory(config->root->data_dir, err));
+    return ph_layers_mark_machine(config, err);
+}
+
 static int open_database(struct ph_layers *layers, struct ph_error *err)
 {
-    int result = is_cassandra(layers)
-                     ? ph_app_cassandra_open(layers->config, layers->log, layers->is_brief, &layers->db, err)
-                     : open_sqlite(layers, err);
-    if (result == PH_OK && is_cassandra(layers)) {
-        result = make_directory(layers->config->root->data_dir, err);
-    }
-    if (result != PH_OK) {
-        return result;
-    }
+    PH_TRY(is_cassandra(layers) ? open_cassandra(layers, err) : open_sqlite(layers, err));
     layers->spool_directory = ph_layers_path(layers->config, "spool");
     return make_directory(layers->spool_directory, err);
 }

@@ -4,13 +4,17 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "app/storage/store_record.h"
 #include "base/local.h"
+#include "base/path_error.h"
+#include "db/format.h"
 #include "db/restored.h"
+#include "db/sqlite/sqlite.h"
 
 static int refuse_unfinished_restore(const struct ph_config *config, struct ph_error *err)
 {
@@ -98,4 +102,41 @@ int ph_layers_check_files(const struct ph_layers *layers, struct ph_error *err)
     return has_data(config, "posthouse.db")
                ? PH_OK
                : ph_store_record_check(layers->record, NULL, config->root->data_dir, err);
+}
+
+/* ---- The machines of a cluster ---- */
+
+static const char *marker_path(const struct ph_config *config, struct ph_arena *arena)
+{
+    return ph_arena_printf(arena, "%s/format-%d", config->root->data_dir, PH_DB_FORMAT);
+}
+
+bool ph_layers_is_old_machine(const struct ph_config *config)
+{
+    PH_LOCAL_ARENA(arena);
+    const char *directory = config->root->data_dir;
+    /* Every opening makes the spool, after the marker. A site that has moved from SQLite may have left its store here. */
+    return config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA &&
+           access(ph_arena_printf(&arena, "%s/spool", directory), F_OK) == 0 &&
+           access(marker_path(config, &arena), F_OK) != 0 &&
+           (!has_data(config, "posthouse.db") || ph_sqlite_check_format(directory, NULL) != PH_OK);
+}
+
+int ph_layers_mark_machine(const struct ph_config *config, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    const char *path = marker_path(config, &arena);
+    if (access(path, F_OK) == 0) {
+        return PH_OK;
+    }
+    const int directory = open(config->root->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int fd = directory < 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    const bool is_made = fd >= 0 && close(fd) == 0 && fsync(directory) == 0;
+    const int cause = errno;
+    if (directory >= 0) {
+        close(directory);
+    }
+    return is_made ? PH_OK
+                   : ph_fail_path(err, ph_error_class_of_errno(cause), cause, PH_PATH_WRITE, path, "%.200s",
+                                  path);
 }

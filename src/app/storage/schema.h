@@ -7,8 +7,8 @@
 
 #include "app/storage/cassandra.h"
 
-/* As ph_app_cassandra_schema. A store in SQLite is made by the first start, so CREATE is PH_EINVALID there; an upgrade is
- * PH_EBUSY while a server has it. */
+/* As ph_app_cassandra_schema. A store in SQLite is made by the first start, so CREATE is PH_EINVALID there, and so is
+ * the CHECK of another format. app/storage/upgrade.h converts formats. */
 int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_request *request,
                   void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
                   struct ph_error *err) PH_MUST_USE;

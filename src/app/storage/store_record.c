@@ -179,6 +179,26 @@ int ph_store_record_check_unused(const struct ph_store_record *record, const cha
                    (int)lock.l_pid, data_dir);
 }
 
+static int fail_older(const char *data_dir, struct ph_error *err)
+{
+    return ph_fail(err, PH_EUNAVAILABLE,
+                   "%.90s has an older state of the store: put back the current volume, database or "
+                   "write-ahead log; to accept this state, run `posthouse schema restored`",
+                   data_dir);
+}
+
+int ph_store_record_check_mark(const struct ph_store_record *record, uint64_t mark, const char *data_dir,
+                               struct ph_error *err)
+{
+    struct content content;
+    if (record == NULL || mark == 0) {
+        return PH_OK;
+    }
+    PH_TRY(read_content(record, &content, err));
+    PH_TRY(ph_store_record_check_unused(record, data_dir, err));
+    return content.identity.len > 0 && mark < content.mark ? fail_older(data_dir, err) : PH_OK;
+}
+
 int ph_store_record_check(const struct ph_store_record *record, struct ph_db *db, const char *data_dir,
                           struct ph_error *err)
 {
@@ -199,12 +219,7 @@ int ph_store_record_check(const struct ph_store_record *record, struct ph_db *db
             "%.60s has %s: mount the site's volume or restore a backup; to start anyway, remove %.90s",
             data_dir, db == NULL ? "lost its store" : "another store", record->path);
     }
-    return is_older(db, content.mark)
-               ? ph_fail(err, PH_EUNAVAILABLE,
-                         "%.90s has an older state of the store: put back the current volume, database or "
-                         "write-ahead log; to accept this state, run `posthouse schema restored`",
-                         data_dir)
-               : PH_OK;
+    return is_older(db, content.mark) ? fail_older(data_dir, err) : PH_OK;
 }
 
 /* Returns the new mark. If the store refuses it, as on a full disk, the recorded one is still true. */

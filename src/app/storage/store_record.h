@@ -30,6 +30,9 @@ int ph_store_record_check_unused(const struct ph_store_record *record, const cha
 /* The same, and also if DB is not RECORD's store, or an older copy. A NULL DB is a missing store. */
 int ph_store_record_check(const struct ph_store_record *record, struct ph_db *db, const char *data_dir,
                           struct ph_error *err) PH_MUST_USE;
+/* The same for a store that cannot be opened yet, of which only its PH_RESTORED_SITE_MARK is known. 0 is no mark. */
+int ph_store_record_check_mark(const struct ph_store_record *record, uint64_t mark, const char *data_dir,
+                               struct ph_error *err) PH_MUST_USE;
 /* Records the present state of DB durably, with one commit. A server's RECORD then shows that it is running, until it is closed.
  * That of a command is updated only if it names DB's identity. */
 int ph_store_record_write(struct ph_store_record *record, struct ph_db *db, const char *data_dir,

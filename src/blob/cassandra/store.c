@@ -135,7 +135,7 @@ int ph_cassandra_store_open(const struct ph_cassandra_store_options *options, st
     const struct ph_codec_options codec = {
         .compress_headers = options->compress_headers,
         .compress_bodies = options->compress_bodies,
-        .keyspace = options->is_shared ? NULL : db,
+        .avoids_base64_frames = options->is_shared,
         .cipher = ph_db_cipher(db),
     };
     const struct ph_leftovers_options leftovers = {.clear = clear, .ctx = store, .log = options->log};

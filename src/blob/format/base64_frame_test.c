@@ -16,7 +16,7 @@
 enum { LINE_BYTES = 57, LINE = 78, FRAME_LINES = 840, CHUNK_LINES = 1312 };
 
 static struct ph_codec *current;
-static struct ph_codec *unfinalized; /* writes only zstd, and reads both */
+static struct ph_codec *only_zstd; /* reads both */
 static struct ph_buf text;
 static uint32_t seed;
 
@@ -31,10 +31,11 @@ static uint32_t next_random(void)
 static int set_up(void **state)
 {
     (void)state;
-    struct ph_codec_options options = {.compress_headers = true, .compress_bodies = true};
+    struct ph_codec_options options = {
+        .compress_headers = true, .compress_bodies = true, .avoids_base64_frames = true};
     struct ph_error err = {0};
-    int result = ph_codec_new(&options, &unfinalized, &err);
-    options.is_finalized = true;
+    int result = ph_codec_new(&options, &only_zstd, &err);
+    options.avoids_base64_frames = false;
     text = PH_BUF(SIZE_MAX);
     seed = 1;
     return result == PH_OK ? ph_codec_new(&options, &current, &err) : result;
@@ -44,7 +45,7 @@ static int tear_down(void **state)
 {
     (void)state;
     ph_codec_free(&current);
-    ph_codec_free(&unfinalized);
+    ph_codec_free(&only_zstd);
     ph_buf_fini(&text);
     return 0;
 }
@@ -92,7 +93,7 @@ static struct stored round_trip(struct ph_codec *codec, uint8_t kind, struct ph_
     assert_true(stored.len <= raw.len);
     if (stored.len < raw.len) {
         stored.is_base64 = out[0] == PH_BASE64_FRAME_TAG;
-        assert_int_equal(ph_codec_decompress(unfinalized, workspace, ph_codec_dictionary(codec, kind),
+        assert_int_equal(ph_codec_decompress(only_zstd, workspace, ph_codec_dictionary(codec, kind),
                                              ph_bytes_of(out, stored.len), back, (uint32_t)raw.len),
                          PH_OK);
         assert_true(memcmp(back, raw.ptr, raw.len) == 0);
@@ -106,7 +107,7 @@ static struct stored round_trip(struct ph_codec *codec, uint8_t kind, struct ph_
 /* Stores the text in both ways, compares the sizes, and clears it. */
 static struct stored store_text(uint8_t kind)
 {
-    const struct stored before = round_trip(unfinalized, kind, ph_buf_view(&text));
+    const struct stored before = round_trip(only_zstd, kind, ph_buf_view(&text));
     const struct stored now = round_trip(current, kind, ph_buf_view(&text));
     assert_false(before.is_base64);
     assert_in_range(now.len, 1, before.len + before.len / 10);
@@ -228,7 +229,7 @@ static void the_text_of_a_small_message_is_compressed(void **state)
 static void nothing_is_decoded_without_compression(void **state)
 {
     (void)state;
-    const struct ph_codec_options options = {.compress_headers = true, .is_finalized = true};
+    const struct ph_codec_options options = {.compress_headers = true};
     struct ph_codec *codec = NULL;
     struct ph_error err = {0};
     assert_int_equal(ph_codec_new(&options, &codec, &err), PH_OK);

@@ -19,7 +19,6 @@
 #include "blob/blob.h"
 #include "blob/format/base64_frame.h"
 #include "blob/format/dictionary.h"
-#include "db/optional.h"
 
 enum {
     LEVEL = 1,
@@ -236,12 +235,6 @@ static size_t compress_base64(const struct ph_codec *codec, struct ph_workspace 
            store_section(codec, workspace, PH_BLOB_BODY, frame.decoded, DECODED_SAVING_PARTS, out + len);
 }
 
-static bool is_finalized(const struct ph_codec *codec)
-{
-    const struct ph_db *keyspace = codec->options.keyspace;
-    return codec->options.is_finalized || (keyspace != NULL && ph_db_finalized_us(keyspace) != 0);
-}
-
 size_t ph_codec_compress(const struct ph_codec *codec, struct ph_workspace *workspace, uint8_t kind,
                          struct ph_bytes frame, uint8_t *out)
 {
@@ -251,7 +244,7 @@ size_t ph_codec_compress(const struct ph_codec *codec, struct ph_workspace *work
     if (!is_wanted || frame.len < small) {
         return frame.len;
     }
-    size_t len = kind != PH_BLOB_HEADER && is_finalized(codec)
+    size_t len = kind != PH_BLOB_HEADER && !codec->options.avoids_base64_frames
                      ? compress_base64(codec, workspace, kind, frame, out)
                      : 0;
     if (len == 0) {

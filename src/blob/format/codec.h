@@ -17,14 +17,11 @@ struct ZSTD_CCtx_s;
 struct ZSTD_DCtx_s;
 
 struct ph_codec;
-struct ph_db;
 
 struct ph_codec_options {
     bool compress_headers; /* with the newest dictionary */
     bool compress_bodies;
-    /* Release 65c5c32 cannot read base64 frames. They are written if the store is finalized at opening, or once KEYSPACE is. */
-    bool is_finalized;
-    const struct ph_db *keyspace;   /* may be NULL */
+    bool avoids_base64_frames;      /* base64 text is compressed like any other */
     const struct ph_cipher *cipher; /* borrowed; NULL: the store is not encrypted */
 };
 

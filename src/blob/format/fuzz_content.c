@@ -44,7 +44,6 @@ static struct ph_codec *shared_codec(bool is_encrypted)
         const struct ph_codec_options options = {
             .compress_headers = true,
             .compress_bodies = true,
-            .is_finalized = true,
             .cipher = is_encrypted ? ph_cipher_new(key, &ph_rand_system) : NULL,
         };
         if (ph_codec_new(&options, &codecs[is_encrypted], NULL) != PH_OK) {

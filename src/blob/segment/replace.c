@@ -48,15 +48,15 @@ static bool is_same_record(const struct ph_packed *packed, const struct ph_blob_
            ph_record_span(packed->record.stored_length) == place->length;
 }
 
-/* The old record may have been written with other settings, or before the store was finalized. */
+/* The old record may have been written with other settings, or without base64 frames. */
 static int try_other_settings(const struct replacement *r, bool *out_is_same)
 {
     static const struct ph_codec_options settings[] = {
         {.compress_headers = false},
+        {.compress_headers = true, .compress_bodies = true, .avoids_base64_frames = true},
         {.compress_headers = true, .compress_bodies = true},
-        {.compress_headers = true, .compress_bodies = true, .is_finalized = true},
+        {.compress_bodies = true, .avoids_base64_frames = true},
         {.compress_bodies = true},
-        {.compress_bodies = true, .is_finalized = true},
     };
     int result = PH_OK;
     for (size_t i = 0; result == PH_OK && !*out_is_same && i < sizeof settings / sizeof settings[0]; i++) {

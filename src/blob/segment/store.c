@@ -32,7 +32,6 @@
 #include "blob/segment/rollback.h"
 #include "blob/segment/store-private.h"
 #include "db/encryption.h"
-#include "db/sqlite_version.h"
 #include "db/statement_ids.h"
 
 enum {
@@ -229,21 +228,12 @@ static struct ph_segment_store *new_store(const struct ph_segment_options *optio
 
 static int open_codec(struct ph_segment_store *store, struct ph_error *err)
 {
-    struct ph_rows *rows = NULL;
-    int64_t version = 0;
-    int result = ph_db_query_values(store->db, PH_STMT_QUEUE_VERSION_GET, NULL, 0, &rows, err);
-    if (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {
-        (void)ph_row_i64(rows, 0, &version);
-        result = PH_OK;
-    }
-    ph_rows_end(&rows);
     const struct ph_codec_options options = {
         .compress_headers = store->options.compress_headers,
         .compress_bodies = store->options.compress_bodies,
-        .is_finalized = version >= PH_SQLITE_FINALIZED_VERSION,
         .cipher = ph_db_cipher(store->db),
     };
-    return result == PH_OK ? ph_codec_new(&options, &store->codec, err) : result;
+    return ph_codec_new(&options, &store->codec, err);
 }
 
 static int open_parts(struct ph_segment_store *store, struct ph_error *err)

@@ -65,32 +65,31 @@ int ph_sqlite_fail(struct ph_sqlite_connection *connection, struct ph_error *err
 
 /* ---- schema.c ---- */
 
-/* Makes the tables of a new store; PH_EINVALID for a file that is not ours, newer than we are, or not upgraded yet. */
+/* Reads the first column of the one row of SQL. */
+int ph_sqlite_read_number(struct ph_sqlite_connection *connection, const char *sql, int64_t *out_value,
+                          struct ph_error *err) PH_MUST_USE;
+int ph_sqlite_setting_put(struct ph_sqlite_connection *connection, const char *name, const char *value,
+                          struct ph_error *err) PH_MUST_USE;
+/* A missing row or table leaves OUT_TEXT empty. A long value is cut. */
+int ph_sqlite_setting_get(struct ph_sqlite_connection *connection, const char *name, char *out_text,
+                          size_t size, struct ph_error *err) PH_MUST_USE;
+
+/* Makes the tables of a new store, or checks the format of an existing one. */
 int ph_sqlite_schema(struct ph_sqlite_connection *connection, const struct ph_sqlite_options *options,
                      struct ph_error *err) PH_MUST_USE;
-/* PH_ENOTFOUND: the file has no tables yet. */
+int ph_sqlite_schema_create(struct ph_sqlite_connection *connection, const struct ph_sqlite_options *options,
+                            struct ph_error *err) PH_MUST_USE;
+/* Reads the format, which is 0 for a file without tables. PH_EINVALID: the file is not ours, or its format is above ours. */
+int ph_sqlite_schema_format(struct ph_sqlite_connection *connection, int64_t *out_format,
+                            struct ph_error *err) PH_MUST_USE;
+/* Fails like ph_sqlite_check_format. */
+int ph_sqlite_schema_check(struct ph_sqlite_connection *connection, bool is_upgrading,
+                           struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_schema_key_row(struct ph_sqlite_connection *connection, struct ph_db_key_row *out_row,
                              struct ph_error *err) PH_MUST_USE;
 /* Reads whether the store was created with the separator '/'. */
 int ph_sqlite_schema_separator(struct ph_sqlite_connection *connection, bool *out_is_slash,
                                struct ph_error *err) PH_MUST_USE;
-/* As sqlite.h has it, on an open connection. */
-int ph_sqlite_schema_look(struct ph_sqlite_connection *connection, bool is_upgrade,
-                          ph_sqlite_schema_each *each, void *ctx, struct ph_error *err) PH_MUST_USE;
-/* Runs ph_sqlite_summaries_move on a store that has been upgraded. */
-int ph_sqlite_schema_move_summaries(struct ph_sqlite_connection *connection, ph_sqlite_schema_each *each,
-                                    void *ctx, struct ph_error *err) PH_MUST_USE;
-/* Reports an empty file as finalized. Fails for a store that needs `schema upgrade`. */
-int ph_sqlite_schema_is_finalized(struct ph_sqlite_connection *connection, bool *out_is_finalized,
-                                  struct ph_error *err) PH_MUST_USE;
-int ph_sqlite_schema_finalize(struct ph_sqlite_connection *connection, struct ph_error *err) PH_MUST_USE;
-
-/* ---- summaries.c ---- */
-
-/* Moves envelopes and structures from messageIdTable to messageSummary, and calls EACH once if there were any. The caller has the
- * store's lock, and closes CONNECTION afterwards. A failure keeps what was moved. */
-int ph_sqlite_summaries_move(struct ph_sqlite_connection *connection, ph_sqlite_schema_each *each, void *ctx,
-                             struct ph_error *err) PH_MUST_USE;
 
 /* ---- reader.c: the connections that read ---- */
 
@@ -269,6 +268,12 @@ struct ph_sqlite {
     struct ph_sqlite_writer writer;
     struct ph_sqlite_checkpointer checkpointer;
 };
+
+/* Takes the lock of the store in DIRECTORY, until *OUT_FD is closed. PH_EBUSY: ERR names the process that has it. */
+int ph_sqlite_lock(const char *directory, int *out_fd, struct ph_error *err) PH_MUST_USE;
+/* Connects a reader to the existing store in DIRECTORY. Disconnecting it leaves the database and its write-ahead log as they were. */
+int ph_sqlite_peek(struct ph_sqlite_connection *connection, const char *directory,
+                   struct ph_error *err) PH_MUST_USE;
 
 /* open_files.c. Notes which files the writer has opened, and creates the watch. */
 int ph_sqlite_note_open_files(struct ph_sqlite *engine, struct ph_error *err) PH_MUST_USE;

@@ -63,7 +63,7 @@ static int hold_lock(int fd, const char *path, struct ph_error *err)
                : ph_fail_path(err, ph_error_class_of_errno(errnum), errnum, PH_PATH_WRITE, path, "%s", path);
 }
 
-static int take_lock(const char *directory, int *out_fd, struct ph_error *err)
+int ph_sqlite_lock(const char *directory, int *out_fd, struct ph_error *err)
 {
     char *path = path_in(directory, "lock");
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -271,116 +271,37 @@ static void configure_library_once(void)
     pthread_once(&once, configure_library);
 }
 
-int ph_sqlite_schema_work(const char *directory, bool is_upgrade, ph_sqlite_schema_each *each, void *ctx,
-                          struct ph_error *err)
+int ph_sqlite_peek(struct ph_sqlite_connection *connection, const char *directory, struct ph_error *err)
 {
-    struct ph_sqlite_connection connection;
-    int lock_fd = -1;
-    int result = PH_OK;
-    char *path = path_in(directory, "posthouse.db");
-    if (access(path, F_OK) != 0 && errno == ENOENT) {
-        free(path);
-        return PH_OK;
-    }
-    if (is_upgrade) {
-        result = take_lock(directory, &lock_fd, err);
-    }
-    if (result == PH_OK) {
-        result = ph_sqlite_connect(&connection, path, is_upgrade ? PH_SQLITE_WRITER : PH_SQLITE_READER, err);
-    }
-    if (result == PH_OK) {
-        result = ph_sqlite_schema_look(&connection, is_upgrade, each, ctx, err);
-        ph_sqlite_disconnect(&connection);
-    }
-    if (lock_fd >= 0) {
-        close(lock_fd);
-    }
-    free(path);
-    return result;
-}
-
-int ph_sqlite_move_summaries(const char *directory, ph_sqlite_schema_each *each, void *ctx,
-                             struct ph_error *err)
-{
+    struct stat wal;
+    configure_library_once();
     PH_LOCAL_HEAP char *path = path_in(directory, "posthouse.db");
-    if (access(path, F_OK) != 0 && errno == ENOENT) {
-        return PH_OK;
-    }
-    struct ph_sqlite_connection connection;
-    int lock_fd = -1;
-    int result = take_lock(directory, &lock_fd, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    result = ph_sqlite_connect(&connection, path, PH_SQLITE_WRITER, err);
-    if (result == PH_OK) {
-        result = ph_sqlite_schema_move_summaries(&connection, each, ctx, err);
-        ph_sqlite_disconnect(&connection);
-    }
-    close(lock_fd);
-    return result;
+    PH_TRY(ph_sqlite_connect(connection, path, PH_SQLITE_READER, err));
+    const int has_frames = stat(ph_sqlite_wal_path(connection), &wal) == 0 && wal.st_size > 0;
+    (void)sqlite3_db_config(connection->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, has_frames, NULL);
+    return PH_OK;
 }
 
-int ph_sqlite_finalize(const char *directory, struct ph_error *err)
+int ph_sqlite_check_format(const char *directory, struct ph_error *err)
 {
-    struct ph_sqlite_connection connection;
-    char *path = path_in(directory, "posthouse.db");
-    int lock_fd = -1;
-    int result = take_lock(directory, &lock_fd, err);
-    if (result == PH_OK) {
-        result = ph_sqlite_connect(&connection, path, PH_SQLITE_WRITER, err);
-    }
-    if (result == PH_OK) {
-        result = ph_sqlite_schema_finalize(&connection, err);
-        ph_sqlite_disconnect(&connection);
-    }
-    if (lock_fd >= 0) {
-        close(lock_fd);
-    }
-    free(path);
-    return result;
-}
-
-int ph_sqlite_is_finalized(const char *directory, bool *out_is_finalized, struct ph_error *err)
-{
-    struct ph_sqlite_connection connection;
-    char *path = path_in(directory, "posthouse.db");
-    int result = access(path, F_OK) != 0 && errno == ENOENT
-                     ? ph_fail(err, PH_ENOTFOUND, "there is no store in %s", directory)
-                     : ph_sqlite_connect(&connection, path, PH_SQLITE_READER, err);
-    if (result == PH_OK) {
-        result = ph_sqlite_schema_is_finalized(&connection, out_is_finalized, err);
-        ph_sqlite_disconnect(&connection);
-    }
-    free(path);
-    return result;
+    PH_LOCAL(ph_sqlite_disconnect) struct ph_sqlite_connection connection = {0};
+    PH_TRY(ph_sqlite_peek(&connection, directory, err));
+    return ph_sqlite_schema_check(&connection, false, err);
 }
 
 int ph_sqlite_separator(const char *directory, bool *out_is_slash, struct ph_error *err)
 {
-    struct ph_sqlite_connection connection;
-    char *path = path_in(directory, "posthouse.db");
-    int result = ph_sqlite_connect(&connection, path, PH_SQLITE_READER, err);
-    if (result == PH_OK) {
-        result = ph_sqlite_schema_separator(&connection, out_is_slash, err);
-        ph_sqlite_disconnect(&connection);
-    }
-    free(path);
-    return result;
+    PH_LOCAL(ph_sqlite_disconnect) struct ph_sqlite_connection connection = {0};
+    PH_TRY(ph_sqlite_peek(&connection, directory, err));
+    return ph_sqlite_schema_separator(&connection, out_is_slash, err);
 }
 
 int ph_sqlite_key_row(const char *directory, struct ph_db_key_row *out_row, struct ph_error *err)
 {
-    configure_library_once();
-    struct ph_sqlite_connection connection;
-    char *path = path_in(directory, "posthouse.db");
-    int result = ph_sqlite_connect(&connection, path, PH_SQLITE_READER, err);
-    if (result == PH_OK) {
-        result = ph_sqlite_schema_key_row(&connection, out_row, err);
-        ph_sqlite_disconnect(&connection);
-    }
-    free(path);
-    return result;
+    PH_LOCAL(ph_sqlite_disconnect) struct ph_sqlite_connection connection = {0};
+    PH_TRY(ph_sqlite_peek(&connection, directory, err));
+    PH_TRY(ph_sqlite_schema_check(&connection, false, err));
+    return ph_sqlite_schema_key_row(&connection, out_row, err);
 }
 
 int ph_sqlite_open(const struct ph_sqlite_options *options, struct ph_db **out_db, struct ph_error *err)
@@ -389,7 +310,7 @@ int ph_sqlite_open(const struct ph_sqlite_options *options, struct ph_db **out_d
     int lock_fd = -1;
     int result = make_directory(options->directory, err);
     if (result == PH_OK) {
-        result = take_lock(options->directory, &lock_fd, err);
+        result = ph_sqlite_lock(options->directory, &lock_fd, err);
     }
     if (result != PH_OK) {
         return result;

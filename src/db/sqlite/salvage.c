@@ -203,14 +203,15 @@ static int copy_table(struct job *j, const char *table)
                      &is_whole);
 }
 
-/* Creates the tables and indexes, or with HAS_TABLES fills the tables. */
+/* Creates the tables and indexes, or with HAS_TABLES fills the tables. The mailbox index would list lost rows, so it stays empty. */
 static int copy_objects(struct job *j, bool has_tables)
 {
     PH_LOCAL(finalize) sqlite3_stmt *objects = NULL;
-    PH_TRY(prepare(&j->old,
-                   "SELECT name, sql, type = 'table' FROM sqlite_master WHERE type IN ('table', 'index') "
-                   "AND name NOT LIKE 'sqlite%' AND name NOT GLOB '*[^A-Za-z0-9_]*' ORDER BY type DESC",
-                   &objects, j->err));
+    PH_TRY(prepare(
+        &j->old,
+        "SELECT name, sql, type = 'table' AND name <> 'mailboxindex' FROM sqlite_master WHERE type IN ('table', 'index') "
+        "AND name NOT LIKE 'sqlite%' AND name NOT GLOB '*[^A-Za-z0-9_]*' ORDER BY type DESC",
+        &objects, j->err));
     int result = PH_OK;
     while ((result = step(&j->old, objects, j->err)) == 1) {
         PH_LOCAL(finalize) sqlite3_stmt *create = NULL;
@@ -220,6 +221,23 @@ static int copy_objects(struct job *j, bool has_tables)
         } else if (sqlite3_column_int(objects, 2) != 0) {
             PH_TRY(copy_table(j, text_at(j, objects, 0)));
         }
+    }
+    return result;
+}
+
+/* Comes last, because the copied rows must fire no trigger. Without its triggers, the change journal counts as broken. */
+static int copy_triggers_and_views(struct job *j)
+{
+    PH_LOCAL(finalize) sqlite3_stmt *objects = NULL;
+    PH_TRY(prepare(
+        &j->old,
+        "SELECT sql FROM sqlite_master WHERE type IN ('trigger', 'view') AND name NOT GLOB 'changeJournal*'",
+        &objects, j->err));
+    int result = PH_OK;
+    while ((result = step(&j->old, objects, j->err)) == 1) {
+        PH_LOCAL(finalize) sqlite3_stmt *create = NULL;
+        PH_TRY(prepare(&j->new, text_at(j, objects, 0), &create, j->err));
+        PH_TRY(step(&j->new, create, j->err));
     }
     return result;
 }
@@ -310,6 +328,7 @@ static int rebuild(struct job *j, const char *path, const char *new_path, const 
     PH_TRY(open_file(&j->new, new_path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, j->err));
     PH_TRY(copy_database(j));
     PH_TRY(replace_rows(j, reference));
+    PH_TRY(copy_triggers_and_views(j));
     return ph_sqlite_exec(&j->new, "COMMIT; PRAGMA journal_mode = WAL", j->err);
 }
 

@@ -23,12 +23,13 @@ struct ph_sqlite_options {
     uint64_t reserve_bytes;      /* of DIRECTORY/reserve (db/reserve.h); 0: none */
     bool has_slash_separator;    /* applies only to a new store: db/separator.h */
     const char *new_key_row;     /* applies only to a new store: db/key_row.h; NULL: no encryption */
-    bool keeps_wal; /* closing leaves an empty write-ahead log, which overwrites an older one in a copy */
+    bool keeps_wal;    /* closing leaves an empty write-ahead log, which overwrites an older one in a copy */
+    bool is_upgrading; /* accepts a store whose upgrade is unfinished */
     const struct ph_clock *clock;
     const struct ph_log *log;
 };
 
-/* PH_EBUSY: another process has it (ERR says which). PH_EINVALID: not a store of ours, or a newer one's.
+/* PH_EBUSY: another process has it (ERR says which). PH_EINVALID: not a store of ours, or of another format.
  * PH_ECORRUPT, PH_EDENIED, PH_EUNAVAILABLE, PH_EFULL. */
 int ph_sqlite_open(const struct ph_sqlite_options *options, struct ph_db **out_db,
                    struct ph_error *err) PH_MUST_USE;
@@ -40,30 +41,14 @@ int ph_sqlite_restored(const char *path, const char *directory, uint64_t age_s,
 
 /* ---- The schema of a store that is not open ---- */
 
-/* Called for what is lacking, with the statement that adds it. */
-typedef void ph_sqlite_schema_each(const char *text, const char *statement, void *ctx);
-
-/* What the store in DIRECTORY lacks of the tables and columns that this program needs; with IS_UPGRADE it is added, in one
- * transaction, and no other process may have the store open (PH_EBUSY). A store that is not there lacks nothing. */
-int ph_sqlite_schema_work(const char *directory, bool is_upgrade, ph_sqlite_schema_each *each, void *ctx,
-                          struct ph_error *err) PH_MUST_USE;
-
-/* Moves the summaries that older releases wrote into their own table (db/sqlite/summaries.c), in many transactions. Call it after an
- * upgrade. Calls EACH once if there were any. Returns PH_EBUSY if another process has the store open. */
-int ph_sqlite_move_summaries(const char *directory, ph_sqlite_schema_each *each, void *ctx,
-                             struct ph_error *err) PH_MUST_USE;
-
-/* Reads whether the store in DIRECTORY may hold content that release 65c5c32 cannot read. Fails for a store that is missing
- * (PH_ENOTFOUND) or needs `schema upgrade`. A server may have it open. */
-int ph_sqlite_is_finalized(const char *directory, bool *out_is_finalized, struct ph_error *err) PH_MUST_USE;
-
-/* Finalizes a store that ph_sqlite_is_finalized has checked. Returns PH_EBUSY if another process has it open. */
-int ph_sqlite_finalize(const char *directory, struct ph_error *err) PH_MUST_USE;
+/* Checks that the existing store in DIRECTORY can be opened. A server may have it open. PH_ENOTFOUND: it has no tables yet.
+ * PH_EINVALID: it has another format (db/format.h), or its upgrade is unfinished. */
+int ph_sqlite_check_format(const char *directory, struct ph_error *err) PH_MUST_USE;
 
 /* Reads whether the existing store in DIRECTORY was created with the separator '/'. A server may have it open. */
 int ph_sqlite_separator(const char *directory, bool *out_is_slash, struct ph_error *err) PH_MUST_USE;
 
-/* Reads the key row of the existing store in DIRECTORY. A server may have it open. PH_ENOTFOUND: it has no tables yet. */
+/* Reads the key row of the existing store in DIRECTORY. Fails like ph_sqlite_check_format. */
 int ph_sqlite_key_row(const char *directory, struct ph_db_key_row *out_row, struct ph_error *err) PH_MUST_USE;
 
 /* Makes closing DB skip the checkpoint, because its write-ahead log may belong to another state of the database. */

@@ -43,16 +43,6 @@ static int read_number(struct ph_sqlite_connection *store, const char *sql, uint
     return result;
 }
 
-/* Runs SQL if the store has TABLE. One of an earlier schema may not. */
-static int exec_on(struct skipping *s, const char *table, const char *sql)
-{
-    uint64_t exists = 0;
-    const int result = read_number(
-        s->store, ph_arena_printf(s->arena, "SELECT 1 FROM sqlite_master WHERE name = '%s'", table), &exists,
-        s->err);
-    return exists != 0 ? ph_sqlite_exec(s->store, sql, s->err) : result;
-}
-
 /* ---- The stores that restores have replaced ---- */
 
 static const struct {
@@ -202,7 +192,7 @@ static int renew_progress(struct skipping *s)
         "INSERT INTO taskprogress (name, updated) VALUES ('uidvalidity', %llu * 1000) "
         "ON CONFLICT (name) DO UPDATE SET updated = max(updated + %d * 1000, excluded.updated)",
         (unsigned long long)ph_real_seconds(&ph_clock_system) + UID_VALIDITY_LEAD, UID_VALIDITY_LEAD);
-    return exec_on(s, "taskprogress", sql);
+    return ph_sqlite_exec(s->store, sql, s->err);
 }
 
 static int read_highest(struct skipping *s, const char *table, const char *column, uint64_t limit,
@@ -228,7 +218,7 @@ static int record_issued(struct skipping *s)
     const char *sql = ph_arena_printf(
         s->arena, "INSERT OR REPLACE INTO taskprogress (name, updated) VALUES ('" ISSUED_ROW "', %llu)",
         (unsigned long long)issued.modseq);
-    return exec_on(s, "taskprogress", sql);
+    return ph_sqlite_exec(s->store, sql, s->err);
 }
 
 /* After a failure, closing the connection rolls the transaction back. */
@@ -252,7 +242,7 @@ static int skip_numbers(struct ph_sqlite_connection *store, const char *director
     PH_TRY(raise_counters(&s));
     PH_TRY(renew_progress(&s));
     PH_TRY(each_replaced_store(&s, pass_store));
-    PH_TRY(exec_on(&s, "expunged", new_expunge_log));
+    PH_TRY(ph_sqlite_exec(store, new_expunge_log, err));
     PH_TRY(record_issued(&s));
     return ph_sqlite_exec(store, "COMMIT", err);
 }

@@ -18,6 +18,7 @@
 
 #include "app/command/terminal.h"
 #include "app/storage/layers.h"
+#include "app/storage/upgrade.h"
 #include "base/local.h"
 #include "base/write_all.h"
 #include "blob/segment/bad_blocks.h"
@@ -99,13 +100,6 @@ static int add_segment(struct opening *o, const struct ph_segment_row *row)
     return symlink(path_in(o, o->from, name), link) == 0 ? PH_OK : fail_file(o, "create", link);
 }
 
-static void ignore_upgrade(const char *text, const char *statement, void *ctx)
-{
-    (void)text;
-    (void)statement;
-    (void)ctx;
-}
-
 static void note_damage(struct opening *o, struct ph_db *db)
 {
     const char *tables = o->salvage.tables;
@@ -155,14 +149,15 @@ static int make_copy(struct opening *o, const struct ph_config *config)
     struct ph_log log;
     ph_layers_log(config, &log);
     log.level = PH_LOG_ERROR;
-    const struct ph_sqlite_options options = {.directory = o->to, .clock = &ph_clock_system, .log = &log};
+    const struct ph_sqlite_options options = {
+        .directory = o->to, .is_upgrading = true, .clock = &ph_clock_system, .log = &log};
     PH_TRY(mkdir(segments, 0700) == 0 ? PH_OK : fail_file(o, "create", segments));
     PH_TRY(copy_file(o, "posthouse.db"));
     PH_TRY(copy_file(o, "posthouse.db-wal"));
     PH_TRY(o->reference != NULL ? ph_sqlite_salvage(o->to, o->reference, &o->salvage, o->err) : PH_OK);
     /* Only the first finding is kept, and one of this copy says more. */
     PH_TRY(o->unreadable == NULL && !o->salvage.is_damaged ? copy_file(o, PH_DAMAGE_FILE) : PH_OK);
-    PH_TRY(ph_sqlite_schema_work(o->to, true, ignore_upgrade, NULL, o->err));
+    PH_TRY(ph_app_upgrade_begin_copy(o->to, 0, o->err));
     PH_TRY(ph_sqlite_open(&options, &db, o->err));
     note_damage(o, db);
     return add_segments(o, db);

@@ -1,19 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The envelope and structure of a message are a row of messageSummary, so that the rows of messageIdTable are short and never overflow.
- * messageIdTable.summary has that row's id. Ids are reused, so the row repeats mailbox and UID: after a damaged page has lost it, the
- * id must not lead to the summary of another message.
- *
- * Older releases and repairs write both values into messageIdTable itself. Readers accept either place, and an older release parses a
- * message whose row has no summary. So the schema version stays, and the store is valid after each batch of the move below.
+ * Releases up to 0.3.0 wrote the envelope and structure of a message into messageIdTable, whose rows then overflow their pages.
  *
  * The move deletes each row and inserts it again, because SQLite would not merge the pages of rows that shrink in place. The freed
  * pages hold the new rows. Triggers are off, because no message changes.
  */
-#include <stdio.h>
+#include "upgrade/sqlite_summaries.h"
+
+#include <errno.h>
 
 #include "base/local.h"
-#include "db/sqlite/engine.h"
 
 static const char start_sql[] = "PRAGMA wal_autocheckpoint = 1000;"
                                 "CREATE TEMP TABLE batch AS SELECT * FROM messageIdTable LIMIT 0;"
@@ -41,15 +37,14 @@ static const char move_sql[] =
 
 static int run(struct ph_sqlite_connection *connection, const char *sql, struct ph_error *err)
 {
+    errno = 0;
     return sqlite3_exec(connection->handle, sql, NULL, NULL, NULL) == SQLITE_OK
                ? PH_OK
-               : ph_sqlite_fail(connection, err,
-                                "cannot move all message summaries (the store stays usable, and "
-                                "`posthouse schema upgrade` continues the move)");
+               : ph_sqlite_fail(connection, err, "cannot move the message summaries");
 }
 
-int ph_sqlite_summaries_move(struct ph_sqlite_connection *connection, ph_sqlite_schema_each *each, void *ctx,
-                             struct ph_error *err)
+int ph_upgrade_move_summaries(struct ph_sqlite_connection *connection, const struct ph_upgrade_report *report,
+                              struct ph_error *err)
 {
     long long moved = 0;
     (void)sqlite3_db_config(connection->handle, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
@@ -65,9 +60,7 @@ int ph_sqlite_summaries_move(struct ph_sqlite_connection *connection, ph_sqlite_
     }
     PH_TRY(run(connection, "COMMIT", err));
     if (moved > 0) {
-        char text[96];
-        (void)snprintf(text, sizeof text, "moved the summaries of %lld messages into their own table", moved);
-        each(text, NULL, ctx);
+        ph_upgrade_say(report, "moved the summaries of %lld messages into their own table", moved);
     }
     return PH_OK;
 }
