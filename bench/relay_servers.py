@@ -148,10 +148,10 @@ class Posthouse(Relay):
             "hostname: mx.bench.example\n"
             f'data_dir: "{self.directory / "store"}"\n'
             f'listeners: [{{protocol: smtp, address: "127.0.0.1:{port}", tls: none}}]\n'
-            "limits: {connections_per_address: 0}\n"
             f'outbound: {{mode: relay, relay_host: "127.0.0.1:{self.sink_port}", relay_tls: none, relay_networks: [127.0.0.0/8]}}\n'
+            + servers.TURNED_OFF
         )
-        for words in (["domain", "add", SIGNED_DOMAIN], ["domain", "add", UNSIGNED_DOMAIN], ["dkim", "generate", SIGNED_DOMAIN]):
+        for words in (["domain", "add", SIGNED_DOMAIN], ["domain", "add", UNSIGNED_DOMAIN, "--no-key"]):
             subprocess.run([*self.command, *words], check=True, stdout=subprocess.DEVNULL)
         self.launch([*self.command, "serve"], port)
 

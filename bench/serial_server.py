@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The server of part `serial`, in two configurations, and the readings of its threads and locks."""
+"""The server of part `serial`, and the readings of its threads and locks."""
 
 import collections
 import functools
@@ -34,14 +34,13 @@ def source_of(file: str, offset: int) -> str:
 class Posthouse(mail_servers.Posthouse):
     """Relays outside mail to a local port. Its resolver is a local socket that never answers; no operation needs it."""
 
-    def __init__(self, directory: pathlib.Path, binary: pathlib.Path, is_from_init: bool, sink_port: int) -> None:
+    def __init__(self, directory: pathlib.Path, binary: pathlib.Path, sink_port: int) -> None:
         super().__init__(directory, binary, has_cheap_hashes=True)
         self.locks = directory.parent / "locks"
         self.resolver = socket.socket(type=socket.SOCK_DGRAM)
         self.resolver.bind(("127.0.0.1", 0))
-        text = self.config.read_text()
-        if is_from_init:
-            text = self.init() + "".join(re.findall(r"^(?:auth|limits): .*\n", text, re.M))
+        own = re.findall(r"^(?:auth|limits): .*\n", self.config.read_text(), re.M)
+        text = self.init() + "".join(own)
         listeners = "".join(f'  - {{protocol: {name}, address: "127.0.0.1:0", tls: implicit}}\n' for name in LISTENERS)
         text = re.sub(r"^ *- \{protocol: (?!jmap).*\n|^outbound:\n(?:[ #].*\n)*", "", text, flags=re.M)
         self.config.write_text(
@@ -49,8 +48,6 @@ class Posthouse(mail_servers.Posthouse):
             + f'outbound: {{mode: relay, relay_host: "127.0.0.1:{sink_port}", relay_tls: none}}\n'
             + f'dns: {{resolvers: ["127.0.0.1:{self.resolver.getsockname()[1]}"], dnssec: "off"}}\n'
         )
-        if not is_from_init:
-            self.command("domain", "add", servers.DOMAIN)
 
     def init(self) -> str:
         self.config.unlink()

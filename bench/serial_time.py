@@ -25,7 +25,6 @@ import servers
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 CONNECTIONS = 64  # each has a user of its own
 WRITER = "store-writer"
-CONFIGURATIONS = {"`init`": True, "defaults": False}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -105,7 +104,7 @@ class Bench:
         return results
 
 
-def table(configuration: str, results: dict[str, Any]) -> str:
+def table(results: dict[str, Any]) -> str:
     rows = []
     for title, result in results.items():
         threads = dict(result["threads"])
@@ -116,25 +115,23 @@ def table(configuration: str, results: dict[str, Any]) -> str:
         rows.append([title, f"{result['total']:,.0f}", f"{writer:.1f}", f"{thread_us:.1f} `{thread}`" if thread_us >= 0.5 else "-",
                      f"{lock_us:.1f} `{lock}`", f"{round(1e6 / serial, -3):,.0f}", f"{result['total'] / serial:.0f}"])  # fmt: skip
     times = ["total CPU µs", "writer µs", "busiest other thread µs", "busiest lock µs"]
-    return str(report.markdown([configuration, *times, "ceiling, per second", "ceiling, cores"], rows))
+    return str(report.markdown(["operation", *times, "ceiling, per second", "ceiling, cores"], rows))
 
 
 def run(build: pathlib.Path, data: str | None, rounds: int, is_quick: bool) -> None:
     machine = {"processors": os.cpu_count(), "load": os.getloadavg()[0]}
-    results = {}
-    for configuration, is_from_init in CONFIGURATIONS.items():
-        with tempfile.TemporaryDirectory(prefix="posthouse-bench-", dir=data) as temporary:
-            directory = pathlib.Path(temporary).resolve()
-            sink = relay_servers.Sink(directory / "sink")
-            server = serial_server.Posthouse(directory / "posthouse", build / "posthouse", is_from_init, sink.port)
-            try:
-                sink.start(keeps_messages=False)
-                results[configuration] = Bench(server, sink, build, 5 if is_quick else 20).run(rounds)
-            finally:
-                server.stop()
-                sink.stop()
-    (ROOT / "build" / "bench-serial.json").write_text(json.dumps({"machine": machine, **results}, indent=1))
-    texts = [f"{report.describe_machine(machine)} Medians of {rounds} rounds.", *(table(*item) for item in results.items())]
+    with tempfile.TemporaryDirectory(prefix="posthouse-bench-", dir=data) as temporary:
+        directory = pathlib.Path(temporary).resolve()
+        sink = relay_servers.Sink(directory / "sink")
+        server = serial_server.Posthouse(directory / "posthouse", build / "posthouse", sink.port)
+        try:
+            sink.start(keeps_messages=False)
+            results = Bench(server, sink, build, 5 if is_quick else 20).run(rounds)
+        finally:
+            server.stop()
+            sink.stop()
+    (ROOT / "build" / "bench-serial.json").write_text(json.dumps({"machine": machine, "operations": results}, indent=1))
+    texts = [f"{report.describe_machine(machine)} Medians of {rounds} rounds.", table(results)]
     print("\n\n".join(texts))
     if not is_quick:
         report.write_section("serial", texts)

@@ -115,6 +115,14 @@ class Server:
         """Removes what it has on disk only because somebody has listed that user's mail."""
 
 
+# All clients have one address, and some share a user. The peers create no folders. Mail about problems would query the machine's DNS.
+TURNED_OFF = (
+    "limits: {connections: 20000, unauthenticated_per_address: 0, connections_per_user: 0}\n"
+    "mailboxes: {defaults: []}\n"
+    "problems: {mail_to: [], mail_customers: false}\n"
+)
+
+
 class Posthouse(Server):
     name = "posthouse"
 
@@ -140,7 +148,7 @@ class Posthouse(Server):
             '  - {protocol: imap, address: "127.0.0.1:0", tls: implicit}\n'
             f'tls: {{certificates: [{{certificate: "{self.certificate}", key: "{self.key}"}}]}}\n'
             f"auth: {{{hashes}cache_seconds: 86400, hash_queue: 100000}}\n"
-            "limits: {connections: 20000, connections_per_address: 0}\n",
+            + TURNED_OFF,
             encoding="utf-8",
         )
 

@@ -63,7 +63,7 @@ def measure(name: str, seconds: float) -> list[float]:
         with contextlib.suppress(OSError, imaplib.IMAP4.error, http.client.HTTPException):  # the server's end stops it
             LOADS[name](server)
 
-    with Server({"self_service": {"serve_page": True}}, logins.listeners("smtp")) as server:
+    with Server(listeners=logins.listeners("smtp")) as server:
         server.domain_add("example.org")
         for user in (BUSY, OTHER):
             server.user_add(user, PASSWORD)

@@ -246,7 +246,8 @@ class Server:
         return result
 
     def domain_add(self, name):
-        self.cli("domain", "add", name)
+        """Adds it without a DKIM key, which takes longer to generate than most tests run."""
+        self.cli("domain", "add", name, *["--no-key"] * (self.binary == BINARY))
 
     def user_add(self, user, password):
         self.cli("user", "add", user, "--password-stdin", stdin=password.encode() + b"\n")

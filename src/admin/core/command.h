@@ -109,6 +109,7 @@
       "also copy Sieve scripts from this ManageSieve port, usually 4190")                                     \
     X(DISPLAY_NAME, "--display-name", 0, "NAME", "the user's full name; empty to remove it")                  \
     X(ROLE, "--role", 0, "ROLE", "administrator, helpdesk, auditor or compliance")                            \
+    X(NO_KEY, "--no-key", 0, NULL, "generate no DKIM key, as for a domain whose key you import")              \
     X(NO_ALIAS, "--no-alias", 0, NULL, "do not keep the old address as an alias")                             \
     X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
     X(INVITE, "--invite", 0, NULL,                                                                            \

@@ -25,7 +25,6 @@ enum { PASSWORD_MAX = 4096 };
 
 /* ---- Domains ---- */
 
-/* "no-key" is for a restore, which brings the domain's own keys. */
 int ph_op_domain_add(struct ph_operation *op)
 {
     struct ph_bytes domain;
