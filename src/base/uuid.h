@@ -37,8 +37,8 @@ struct ph_uuid_gen {
 void ph_uuid_gen_init(struct ph_uuid_gen *gen, const struct ph_clock *clock, const struct ph_rand *rand);
 void ph_uuid_gen_fini(struct ph_uuid_gen *gen);
 struct ph_uuid ph_uuid_gen_next(struct ph_uuid_gen *gen);
-/* Marks the ids of GEN from now on: their node is a locally administered unicast address, which no id of 0.2.0 or Apache James has.
- * A marked message is threaded and previewed by today's rules. Call it before GEN is shared. */
+/* Marks the ids of GEN from now on: their node is a locally administered unicast address, which no id of Apache James has.
+ * The mark selects the rule for a message's thread id (mime/base_subject.h). Call it before GEN is shared. */
 void ph_uuid_gen_mark(struct ph_uuid_gen *gen);
 bool ph_uuid_is_marked(const struct ph_uuid *id);
 /* Returns a new id that is marked if and only if ORIGINAL is. */

@@ -32,8 +32,8 @@ struct ph_text_block_row {
     struct ph_bytes ids; /* if they were asked for */
 };
 
-/* Creates the file if it is missing. A damaged file is replaced, which sets *OUT_WAS_DAMAGED. Of an earlier release's file only
- * the list of mailboxes is kept, with all bits of their kinds set. CIPHER is borrowed and encrypts the blocks; NULL: none. */
+/* Creates the file if it is missing. A file that is damaged or has another layout is replaced, which sets *OUT_WAS_DAMAGED.
+ * Only its list of mailboxes is kept, with all bits of their kinds set. CIPHER is borrowed and encrypts the blocks; NULL: none. */
 int ph_text_file_open(const char *path, const struct ph_cipher *cipher, struct ph_text_file **out_file,
                       bool *out_was_damaged, struct ph_error *err) PH_MUST_USE;
 void ph_text_file_close(struct ph_text_file **file);

@@ -141,7 +141,7 @@ static void a_row_that_lacks_columns_is_completed_from_messageV3(void **state)
     ph_plan_add_values(&plan, PH_STAGE_TRUTH, PH_STMT_IMAP_UID_INSERT, 0, values,
                        sizeof values / sizeof values[0]);
     const struct ph_db_traits *traits = ph_db_traits(mail->store.db);
-    if (traits->is_local) { /* as earlier programs made it */
+    if (traits->is_local) { /* the row of messageV3 that completes it */
         const struct ph_message_row own = {.message_id = message.message_id,
                                            .internal_date_ms = message.internal_date_ms,
                                            .body_start_octet = message.header_bytes,

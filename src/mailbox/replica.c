@@ -6,7 +6,7 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/user/move-private.h"
-#include "mailbox/user/scripts-private.h"
+#include "mailbox/user/script_layout.h"
 #include "store/mailbox/expunged.h"
 
 struct ph_replica {

@@ -19,7 +19,7 @@
 struct ph_folder_name {
     char *path;    /* identifies the folder in its source */
     char *wanted;  /* UTF-8, levels separated by '.' */
-    char *former;  /* the name that an earlier release used; NULL: the same */
+    char *former;  /* another mailbox that may hold its imported mail; NULL: none */
     char *key;     /* the wanted mailbox in canonical form */
     char *mailbox; /* the assigned mailbox */
     bool has_suffix;
@@ -54,7 +54,7 @@ struct ph_folder_probe {
 
 void ph_folder_names_add(struct ph_folder_names *names, const char *path, struct ph_bytes wanted,
                          int64_t origin);
-/* Sets the name that an earlier release gave to the folder added last. If that mailbox has messages from the folder, the folder
+/* Names another mailbox that the folder added last may have been imported into. If that mailbox has messages from the folder, the folder
  * keeps it, so that a repeated import adds no duplicates. FORMER may be NULL. */
 void ph_folder_names_set_former(struct ph_folder_names *names, const char *former);
 void ph_folder_names_fini(struct ph_folder_names *names);

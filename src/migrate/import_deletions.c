@@ -219,7 +219,7 @@ static int find_origin(const struct ph_import_deletions *deletions, const struct
     if (mailbox->origin != 0) {
         return PH_OK;
     }
-    /* Earlier releases noted no folder. Their records are trusted only if the source still has some of the imported mail. */
+    /* Import records without a folder note are trusted only if the source still has some of the imported mail. */
     const int64_t guess = deletions->total->present > 0 ? ph_source_origin_of(deletions->source, name) : 0;
     bool exists = false;
     bool has_origin = false;

@@ -363,7 +363,7 @@ int ph_import_is_recreated(const struct ph_import_link *link, uint32_t uid_valid
         *out_is_recreated = note.flags != folder_note(link, (uint32_t)note.flags == 0 ? 0 : uid_validity);
         return PH_OK;
     }
-    /* Earlier releases wrote no note. The origin of an IMAP folder has its UIDVALIDITY; a Maildir's is known if it was adopted. */
+    /* Without a note, the import records decide. The origin of an IMAP folder has its UIDVALIDITY; a Maildir's is known if it was adopted. */
     struct comparing comparing = {.origin = link->origin};
     struct ph_import_state adopted = {.uid_validity = uid_validity};
     PH_TRY(ph_store_imported_list(db, &link->mailbox->id, compare, &comparing, err));

@@ -4,7 +4,7 @@
  * import_deletions.h decides when that is safe. A deleted message loses its import record, so it returns if the source has it again.
  *
  * A mailbox has two notes for each source: its folder (the upper half of the origin, and the UIDVALIDITY), and that folder's stamp at
- * the last sweep. A note is an import record without a message or an origin, which earlier releases ignore. Its key includes the
+ * the last sweep. A note is an import record without a message or an origin. Its key includes the
  * mailbox's name, so a mailbox that is renamed here no longer belongs to the source.
  *
  * Three more notes detect a folder that was restored from a backup: the highest UIDNEXT and HIGHESTMODSEQ that any import saw, and the

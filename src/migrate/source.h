@@ -82,7 +82,7 @@ struct ph_source_message {
     bool is_converted;        /* by readpst or mutt, so another copy can have other bytes */
     bool is_numbered;         /* its key counts the equal messages before it */
     bool has_former_key;
-    uint8_t former_key[PH_IMPORT_KEY_BYTES]; /* the key that releases up to 0.3.0 recorded */
+    uint8_t former_key[PH_IMPORT_KEY_BYTES]; /* a second key that its import record may have */
     bool is_from_gmail;                      /* over IMAP, or by Takeout */
 };
 

@@ -115,7 +115,7 @@ static void register_folder(struct files *files, struct ph_source_folder folder)
     files->base.source.count += ph_source_excludes(&files->base.source, folder.name) ? 0 : folder.messages;
 }
 
-/* Earlier releases imported readpst's FOLDER/mbox into a mailbox "mbox" below FOLDER. A repeated import continues there. */
+/* The mail of readpst's FOLDER/mbox may be in a mailbox "mbox" below FOLDER. A repeated import continues there. */
 static void set_former_name(struct files *files, const struct ph_layout_file *file)
 {
     if (file->is_readpst) {

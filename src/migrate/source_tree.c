@@ -133,7 +133,7 @@ int ph_tree_open(const struct ph_tree *tree, const char *path, int *out_fd, stru
 
 void ph_tree_add_name(struct ph_source *source, const char *path, struct ph_bytes name, int64_t origin)
 {
-    /* Earlier releases replaced a dot with '_'. */
+    /* The folder's imported mail may be in a mailbox with '_' for each dot. */
     const struct ph_bytes escaped_dot = PH_BYTES("\xe2\x80\xa4");
     PH_LOCAL_BUF(former, SIZE_MAX);
     for (struct ph_bytes rest = name; rest.len > 0;) {

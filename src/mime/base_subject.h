@@ -12,7 +12,7 @@
 bool ph_base_subject(struct ph_bytes subject, struct ph_buf *out);
 /* Returns the folded base subject FOLDED without what programs in other languages write for "Re:" and "Fwd:". RFC 5256 knows only
  * those two, and IMAP's THREAD keeps to it. Thread ids depend on the result, so it must never change. Without KNOWS_ALL_LANGUAGES it
- * is that of 0.2.0, which knew 16 prefixes. */
+ * removes only 16 prefixes, which is the rule for a message whose id is not marked (base/uuid.h). */
 struct ph_bytes ph_thread_topic(struct ph_bytes folded, bool knows_all_languages);
 
 #endif

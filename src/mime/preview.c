@@ -209,12 +209,9 @@ static bool note_first(const struct ph_part *part, void *ctx)
     return true;
 }
 
-bool ph_preview_may_differ(const struct ph_part *root, struct ph_bytes stored)
+const struct ph_part *ph_preview_first_part(const struct ph_part *root)
 {
     const struct ph_part *first = NULL;
-    struct ph_bytes ignored;
-    return visit(root, true, note_first, (void *)&first)
-               ? stored.len == 0 || !is_plain(first) || ph_bytes_starts(stored, PH_BYTES("BEGIN:")) ||
-                     ph_mime_param_get(&first->params, PH_BYTES("delsp"), &ignored)
-               : stored.len > 0;
+    (void)visit(root, true, note_first, (void *)&first);
+    return first;
 }

@@ -18,7 +18,7 @@ enum {
 int ph_preview_make(const struct ph_part *root, struct ph_body_source source, struct ph_buf *out,
                     struct ph_error *err) PH_MUST_USE;
 
-/* Reports whether ph_preview_make may differ from STORED, which a release up to 0.2.0 made from the start of one part. */
-bool ph_preview_may_differ(const struct ph_part *root, struct ph_bytes stored);
+/* Returns the first part that ph_preview_make may read, or NULL if the message has no text. */
+const struct ph_part *ph_preview_first_part(const struct ph_part *root);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Repairs are made when a structure is read, so they also apply to messages that an earlier release stored. */
+/* Repairs are made when a structure is read, so they apply to every stored structure. */
 #include "base/local.h"
 #include "mime/raw_text.h"
 #include "mime/structure.h"

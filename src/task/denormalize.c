@@ -9,7 +9,6 @@
 #include "store/cluster/fill_time.h"
 #include "store/message/metadata_walk.h"
 #include "task/long_walk.h"
-#include "task/previews.h"
 
 static const char *const table_names[PH_METADATA_TABLE_COUNT] = {
     [PH_METADATA_TRUTH] = "imapUidTable",
@@ -187,18 +186,6 @@ static int fill(struct denormalizing *d, const struct ph_metadata_row *found, st
     return result;
 }
 
-static int refresh_preview(struct denormalizing *d, const struct ph_metadata_row *found, struct ph_error *err)
-{
-    bool differs = false;
-    struct ph_error why = {0};
-    const int result = ph_preview_refresh(d->options->mailboxes, found, &differs, &why);
-    d->counts->previews += result == PH_OK && differs ? 1 : 0;
-    /* The scrub reports damaged content. */
-    return result == PH_OK || result == PH_ENOTFOUND || result == PH_ECORRUPT
-               ? PH_OK
-               : ph_fail(err, result, "%s", why.text);
-}
-
 static int each_row(const struct ph_metadata_row *row, void *ctx, struct ph_error *err)
 {
     struct denormalizing *d = ctx;
@@ -217,10 +204,7 @@ static int each_row(const struct ph_metadata_row *row, void *ctx, struct ph_erro
     if (result == PH_OK && is_incomplete(&row->row)) {
         result = fill(d, row, err);
     }
-    if (result == PH_OK && d->table == PH_METADATA_TRUTH && !d->options->is_dry_run) {
-        result = refresh_preview(d, row, err);
-    }
-    d->walk.headway = d->counts->filled + d->counts->previews;
+    d->walk.headway = d->counts->filled;
     return result == PH_OK ? ph_long_walk_pace(&d->walk, 1, err) : result;
 }
 
@@ -267,8 +251,6 @@ int ph_denormalize_run(const struct ph_denormalize_options *options, struct ph_d
             result = save(d, err);
         }
     }
-    result =
-        result == PH_OK && !options->is_dry_run ? ph_previews_record_run(options->mailboxes, err) : result;
     if (result != PH_OK && d->table < PH_METADATA_TABLE_COUNT) {
         struct ph_error ignored;
         (void)save(d, &ignored); /* the next run finds it; if not, it has more to read */

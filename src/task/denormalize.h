@@ -4,7 +4,7 @@
  * table and messageV3; envelope and bodystructure from the content, which is parsed. So that whoever lists a mailbox reads
  * its rows and nothing else. Until then rows are served as well, with the same answers, at more cost.
  *
- * Only absent columns and outdated previews are written: never flags, MODSEQ or the date of saving; and a row that is deleted meanwhile stays so
+ * Only absent columns are written: never flags, MODSEQ or the date of saving; and a row that is deleted meanwhile stays so
  * (store/message/metadata_walk.h). So it runs beside all other work, on any node, and again without harm. Both tables are read from
  * the last place that was finished when the task ran before.
  *
@@ -19,7 +19,6 @@ struct ph_denormalize_counts {
     uint64_t rows;       /* read in this run */
     uint64_t incomplete; /* of them, that lacked something */
     uint64_t filled;     /* on Cassandra, only rows that were read back complete */
-    uint64_t previews;   /* that were replaced (task/previews.h) */
     uint64_t unreadable; /* their content is damaged or not here: they stay as they are */
     double part;         /* how much of all is behind it, from 0 to 1; 0 where that is not known */
     bool was_resumed;

@@ -2,7 +2,6 @@
 
 sources = files(
   'denormalize.c',
-  'previews.c',
   'expire.c',
   'expire_folders.c',
   'expire_mailbox.c',

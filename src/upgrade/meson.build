@@ -16,5 +16,16 @@ sources += files('sqlite.c', 'sqlite_summaries.c')
 # Accounts and the queue.
 
 # Mailboxes and messages.
+sources += files(
+  'catalogs.c',
+  'james_limits.c',
+  'james_scripts.c',
+  'james_vacations.c',
+  'previews.c',
+  'private_metadata.c',
+  'special_uses.c',
+  'walk.c',
+)
+contract_tests += files('mail_contract_test.c')
 
 # Customers.

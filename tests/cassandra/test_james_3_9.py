@@ -8,7 +8,7 @@ import os
 import smtplib
 
 import pytest
-from james_3_9 import OLD_LIMIT_TABLES, PASSWORD, James
+from james_3_9 import OLD_LIMIT_TABLES, PASSWORD, TABLES, James
 from one_node import DOMAIN, on_cassandra
 
 from support.account import Account
@@ -105,23 +105,67 @@ def test_scripts_run_and_count_against_the_sieve_quota(james, beside):
     assert refused.returncode != 0 and b"Sieve quota" in refused.stderr
 
 
-def test_scripts_of_earlier_releases_still_run(james, beside):
-    """0.3.0 did not use James's tables here, so it stored scripts as a server without them does."""
-    earlier, other = james.new_user(), james.new_user()
-    james.run("DROP TABLE .sieve_active")
+@contextlib.contextmanager
+def without_table(james, name):
+    """Posthouse then stores what belongs there as records, as earlier releases always did."""
+    james.run(f"DROP TABLE .{name}")
     try:
-        beside().cli("sieve", "put", earlier, "old", "--activate", stdin=DISCARDING.encode())
+        yield
     finally:
-        james.run("CREATE TABLE .sieve_active (user_name text PRIMARY KEY, script_name text, date timestamp)")
-    james.put_script(other, "main", DISCARDING)
-    server = beside().start()
-    for user in (earlier, other):
+        james.run("CREATE TABLE ." + next(table.split(" ", 1)[1] for table in TABLES if table.split()[1] == name))
+
+
+def upgrade(james, server):
+    """Runs the steps of `schema upgrade`, as after an interruption, and returns what they report."""
+    james.run("INSERT INTO .settings (name, value) VALUES ('upgrade', '4 bound')")
+    return server.cli("schema", "upgrade", timeout=600).stdout.decode()
+
+
+def test_the_upgrade_moves_scripts_and_overwrites_none(james, beside):
+    alone, newer, older = james.new_user(), james.new_user(), james.new_user()
+    server = beside()
+    james.put_script(newer, "main", "keep;")
+    with without_table(james, "sieve_active"):
+        for user in (alone, newer, older):
+            server.cli("sieve", "put", user, "main", "--activate", stdin=DISCARDING.encode())
+        server.cli("sieve", "put", alone, "spare", stdin=b"keep;")
+    james.run("INSERT INTO .sieve_active (user_name, script_name) VALUES (%s, 'main')", newer)
+    james.put_script(older, "main", "keep;")
+
+    assert f"""{older}: the Sieve script "main" is now "main-posthouse" in James's table; James's newer""" in upgrade(james, server)
+    assert "Sieve script " not in upgrade(james, server)
+    server.start()
+    for user, scripts, active in (
+        (alone, {"main": DISCARDING, "spare": "keep;"}, "main"),
+        (newer, {"main": "keep;", "main-posthouse": DISCARDING}, "main-posthouse"),
+        (older, {"main": "keep;", "main-posthouse": DISCARDING}, "main"),
+    ):
+        rows = james.run("SELECT * FROM .sieve WHERE user_name = %s", user)
+        assert {row.script_name: row.script_content for row in rows} == scripts
+        assert [row.script_name for row in rows if row.is_active] == [active]
+        assert james.usage(user) == {("SIEVE", "size"): len("keep;") + len(DISCARDING)}
         Account(server, user, PASSWORD).deliver(letter(1))
-        assert messages_in(server, user, "INBOX") == 0
-    assert server.cli("sieve", "get", earlier, "old").stdout == DISCARDING.encode()
-    james.put_script(earlier, "hidden", FILING)
-    server.user_remove(earlier)
-    assert not james.run("SELECT script_name FROM .sieve WHERE user_name = %s", earlier)
+        assert messages_in(server, user, "INBOX") == (0 if scripts[active] == DISCARDING else 1)
+
+
+def test_the_upgrade_moves_vacation_replies_unless_james_has_a_newer_one(james, beside):
+    moved, replaced, answered = james.new_user(), james.new_user(), james.new_user()
+    server = beside()
+    with without_table(james, "vacation"):
+        for user in (moved, replaced):
+            server.cli("vacation", "set", user, "--subject", "Ours", stdin=b"Away")
+        with beside().start() as earlier:
+            with smtplib.SMTP(*earlier.address("smtp")) as smtp:
+                smtp.sendmail(answered, moved, f"From: {answered}\r\nTo: {moved}\r\nSubject: Hello\r\n\r\nText.\r\n")
+            until(lambda: messages_in(earlier, answered, "INBOX") == 1)
+    james.run("INSERT INTO .vacation (account_id, is_enabled, subject) VALUES (%s, true, 'Theirs')", replaced)
+
+    assert f"{moved}: moved the vacation reply" in upgrade(james, server)
+    assert moved not in upgrade(james, server)
+    for user, subject in (moved, "Ours"), (replaced, "Theirs"):
+        assert james.run("SELECT subject FROM .vacation WHERE account_id = %s", user)[0].subject == subject
+        assert [(one["away"], one["subject"]) for one in json.loads(server.cli("--json", "vacation", "show", user).stdout)] == [(True, subject)]
+    assert [row.recipientid for row in james.run("SELECT * FROM .vacation_notification_registry WHERE accountId = %s", moved)] == [answered]
 
 
 def test_limits_apply_and_usage_is_counted_in_the_spelling_of_james(james, beside):
@@ -136,16 +180,17 @@ def test_limits_apply_and_usage_is_counted_in_the_spelling_of_james(james, besid
     assert accepted(account, 3) == 1
 
 
-def test_limits_of_earlier_releases_apply_unless_james_has_a_newer_one(james, beside):
-    earlier, replaced = james.new_user(), james.new_user()
-    for user in (earlier, replaced):
+def test_the_upgrade_moves_limits_unless_james_has_a_newer_one(james, beside):
+    users = alone, newer, older = james.new_user(), james.new_user(), james.new_user()
+    james.set_limit(f"#private&{newer}", 2)
+    for user in users:
         james.set_limit(f"#private&{user}", 1, component="mailbox")
-    james.set_limit(f"#private&{replaced}", 2)
-    server = beside().start()
-    assert [accepted(Account(server, user, PASSWORD), 3) for user in (earlier, replaced)] == [1, 2]
-    assert any("an earlier Posthouse release" in what for what in findings(server))
-    server.cli("check", "--repair", "--wait", "1", timeout=600)
-    assert [james.limits(user) for user in (earlier, replaced)] == [{("MAILBOX", "count"): 1}, {("MAILBOX", "count"): 2}]
+    james.set_limit(f"#private&{older}", 2)
+    server = beside()
+    assert f"{alone}: moved the message limit" in upgrade(james, server)
+    assert [james.limits(user) for user in users] == [{("MAILBOX", "count"): limit} for limit in (1, 1, 2)]
+    server.start()
+    assert [accepted(Account(server, user, PASSWORD), 3) for user in users] == [1, 1, 2]
 
 
 def test_old_limits_apply_only_in_compatibility_mode(james, beside):

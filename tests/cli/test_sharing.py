@@ -6,7 +6,6 @@ import datetime
 import pytest
 
 from support import lifecycle, preload, sharing
-from support.damage import database
 from support.lifecycle import ask
 from support.metrics import metrics_of
 from support.posthouse import Server
@@ -109,9 +108,8 @@ def test_a_restored_folder_stays_hidden_from_a_deputy(make_server, tmp_path, sou
 
 @pytest.mark.parametrize("way", ["acl", "group", "deputy"])
 @pytest.mark.parametrize("change", ["remove", "rename"])
-@pytest.mark.parametrize("state", ["lost-access", "unlisted"])
+@pytest.mark.parametrize("state", ["lost-access", "has-access"])
 def test_private_metadata_in_a_shared_mailbox_does_not_pass_to_the_next_holder(shared, way, change, state):
-    """Releases up to 0.3.0 left the mailbox unlisted in the reader's record."""
     (owner, reader, other), (team, renamed) = users(shared, "owner", "reader", "other"), addresses("team", "renamed")
     inbox = sharing.shown("/", owner, "INBOX")
     assert lifecycle.deliver(shared, owner) == 250
@@ -140,9 +138,6 @@ def test_private_metadata_in_a_shared_mailbox_does_not_pass_to_the_next_holder(s
             imap.command(f'SETMETADATA "{inbox}" (/private/comment "my note")'.encode())
     if state == "lost-access":
         revoke(reader)
-    if state == "unlisted":
-        with database(shared) as connection:
-            assert connection.execute("DELETE FROM annotation WHERE key LIKE '/in/%'").rowcount >= 2
     shared.cli("user", change, reader, *(["--yes"] if change == "remove" else [renamed, "--no-alias"]))
     shared.user_add(reader, sharing.PASSWORD)
     grant(reader)

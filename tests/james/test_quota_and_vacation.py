@@ -8,7 +8,7 @@ import uuid
 
 import pytest
 from james_doctor import james_findings
-from shared_keyspace import PASSWORD, JamesAccount, User, beside, new_user
+from shared_keyspace import PASSWORD, beside, new_user
 
 from support.account import Account
 from support.admin_socket import Admin
@@ -91,23 +91,6 @@ def test_the_global_limit_is_shared(james, posthouse):
         james.admin("DELETE", "/quota/count")
         james.admin("DELETE", "/quota/size")
     assert listed_limits(posthouse, "all") == []
-
-
-def store_old_limit(session, james, name, limit):
-    """Stores a limit as release 65c5c32 does."""
-    columns = "quotaScope, identifier, quotaComponent, quotaType, quotaLimit"
-    session.execute(f"INSERT INTO {james.keyspace}.quotaLimit ({columns}) VALUES ('user', %s, 'mailbox', 'count', %s)",
-                    [f"#private&{name}", limit])  # fmt: skip
-
-
-def test_an_old_limit_applies_until_james_has_a_newer_one(james, posthouse, session, user):
-    james.admin("PUT", f"/quota/users/{user.name}/count", 3)
-    store_old_limit(session, james, user.name, 5)
-    assert listed_limits(posthouse, user.name) == [(5, "default")]
-    james.admin("PUT", f"/quota/users/{user.name}/count", 9)
-    assert listed_limits(posthouse, user.name) == [(9, "default")]
-    posthouse.cli("quota", "set", user.name, "--messages", "default")
-    assert listed_limits(posthouse, user.name) == []
 
 
 # ---- Usage ----
@@ -227,29 +210,15 @@ def test_a_vacation_set_in_posthouse_reaches_james(james, posthouse, session, us
 
 
 @pytest.mark.long
-def test_check_repairs_usage_and_moves_old_settings(node, session, tmp_path):
+def test_check_repairs_usage(node, session, tmp_path):
     with James(tmp_path, node, f"quota_{uuid.uuid4().hex[:8]}") as james:
-        # Without James's vacation table, Posthouse stores the settings as release 65c5c32 does.
-        name = "old@example.org"
+        name = "wrong@example.org"
         james.user_add(name, PASSWORD)
-        james.stop()
-        session.execute(f"DROP TABLE {james.keyspace}.vacation", timeout=120)
-        with beside(james) as server:
-            server.cli("vacation", "set", name, "--subject", "Old", stdin=b"text")
-        james.start()
-        store_old_limit(session, james, name, 5)
         damage_usage(session, james, name)
         with beside(james) as server:
-            user = User(name, PASSWORD, JamesAccount(james, name, PASSWORD), Account(server, name, PASSWORD))
-            sender = new_user(james, server)
-            write(server, sender, user)
-            wait_for(lambda: replied_to(session, james, user), {sender.name})
-            assert subjects(sender) == [b"Subject: Old"]
-            assert [one for one in james_findings(server) if "quotaLimit holds" in one["what"]]
+            account = Account(server, name, PASSWORD)
+            account.deliver(MESSAGE)
             found = json.loads(server.cli("--json", "check", "--repair", "--wait", "1", timeout=600).stdout)
-            assert {(one["kind"], one["user"], one["state"]) for one in found} == {
-                (kind, name, "repaired") for kind in ("quota-usage", "quota-limit", "vacation")}  # fmt: skip
-            assert usage_in_james(james, name) == stored(user.on_posthouse, "INBOX")
-            assert james.admin("GET", f"/quota/users/{name}/count") == 5
-            assert james.admin("GET", f"/vacation/{name}")["subject"] == "Old"
+            assert [(one["kind"], one["user"], one["state"]) for one in found] == [("quota-usage", name, "repaired")]
+            assert usage_in_james(james, name) == stored(account, "INBOX")
             assert json.loads(server.cli("--json", "check", "--wait", "1", timeout=600).stdout) == []

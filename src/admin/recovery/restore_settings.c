@@ -48,21 +48,32 @@ struct uses {
     struct ph_uses stored;
 };
 
+/* USE is 0 for the mark of an ordinary mailbox. */
+static void restore_use(const struct uses *uses, const struct ph_mailbox *mailbox, unsigned use)
+{
+    struct ph_arena *arena = &uses->r->arena;
+    const char *name = ph_arena_strdup(arena, mailbox->name);
+    const struct ph_restore_change change = {
+        uses->user,
+        use == 0 ? ph_arena_printf(arena, "%s as an ordinary folder", name)
+                 : ph_arena_printf(arena, "special-use attribute \\%s", ph_use_name(use)),
+        json_pack("{s:s, s:s, s:s, s:i}", "type", use == 0 ? "ordinary" : "use", "user", uses->user,
+                  "mailbox", name, "value", (int)use),
+        {0}};
+    (void)ph_restore_import(uses->r, &change);
+}
+
 /* An attribute that follows from the mailbox's name needs no restore. */
 static int restore_uses_of(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct uses *uses = ctx;
-    struct ph_arena *arena = &uses->r->arena;
     ph_uses_see(&uses->stored, mailbox);
+    if (ph_uses_is_ordinary(&uses->stored, mailbox)) {
+        restore_use(uses, mailbox, 0);
+    }
     for (unsigned use = 1; use <= PH_USE_TRASH; use <<= 1) {
         if ((ph_uses_of(&uses->stored, &mailbox->id) & use) != 0 && ph_uses_is_settled(&uses->stored, use)) {
-            const struct ph_restore_change change = {
-                uses->user,
-                ph_arena_printf(arena, "special-use attribute \\%s", ph_use_name(use)),
-                json_pack("{s:s, s:s, s:s, s:i}", "type", "use", "user", uses->user, "mailbox",
-                          ph_arena_strdup(arena, mailbox->name), "value", (int)use),
-                {0}};
-            (void)ph_restore_import(uses->r, &change);
+            restore_use(uses, mailbox, use);
         }
     }
     return PH_OK;

@@ -5,7 +5,6 @@
 #include "admin/health/erasure_state.h"
 #include "base/future.h"
 #include "delivery/policy/rules.h"
-#include "task/previews.h"
 #include "task/repair/scrub_parts.h"
 
 /* A legal hold fills the vault even if it is off. */
@@ -21,16 +20,10 @@ static bool has_retention_rules(const struct ph_admin *admin)
     return admin->accounts != NULL && ph_rules_exist(admin->accounts, PH_RULE_RETENTION);
 }
 
-static bool has_old_previews(const struct ph_admin *admin)
-{
-    return admin->mailboxes != NULL && ph_previews_are_due(admin->mailboxes);
-}
-
 const struct ph_recurring_task ph_recurring_tasks[] = {
     {"deleted purge", "{}", PH_TASK_ANYWHERE, has_vault},
     {"retention apply", "{}", PH_TASK_ANYWHERE, has_retention_rules},
     {"erase", "{}", PH_TASK_ANYWHERE, ph_erasure_is_due},
-    {"denormalize-metadata", "{}", PH_TASK_ANYWHERE, has_old_previews, true},
     /* The scrubs run slowly, because what they find is not urgent. */
     {"check", "{\"repair\":true,\"scrub\":true}", PH_TASK_ON_SQLITE, NULL},
     {"fix-pop3-inconsistencies", "{\"scrub\":true}", PH_TASK_ON_CASSANDRA, NULL},

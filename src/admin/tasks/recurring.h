@@ -15,7 +15,6 @@ struct ph_recurring_task {
     const char *arguments; /* JSON */
     enum ph_task_where where;
     bool (*is_needed)(const struct ph_admin *admin); /* of a daily task; NULL: a scrub */
-    bool is_upgrade; /* once it is not needed, this process does not ask again */
 };
 
 extern const struct ph_recurring_task ph_recurring_tasks[];

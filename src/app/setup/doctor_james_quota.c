@@ -3,7 +3,6 @@
  * Reports the quota limits and vacation settings of James that behave differently in Posthouse.
  */
 #include <stdio.h>
-#include <string.h>
 
 #include "app/setup/doctor_james.h"
 
@@ -21,12 +20,6 @@ static bool has_rows(struct ph_doctor_james *james, const char *table, const cha
     return ph_doctor_james_read(james, &select, count_row, &count) && count > 0;
 }
 
-static bool find_own_limit(json_t *row, void *ctx)
-{
-    *(bool *)ctx = strcmp(ph_doctor_james_text(row, "quotacomponent"), "mailbox") == 0;
-    return !*(bool *)ctx;
-}
-
 static void check_limits(struct ph_doctor_james *james)
 {
     const bool is_3_9 = ph_app_reader_has(james->reader, "quotacurrentvalue", NULL);
@@ -40,14 +33,6 @@ static void check_limits(struct ph_doctor_james *james)
             "if James has not migrated them yet, run its POST /cassandra/version/upgrade/latest; while it has "
             "quota.compatibility.mode, set cassandra.james_quota_compatibility",
             "the quota tables of James 3.8 still hold limits");
-    }
-    const struct ph_app_select limits = {.table = "quotalimit", .columns = "quotacomponent"};
-    bool has_own_limits = false;
-    if ((is_3_9 || ph_app_reader_has(james->reader, "maxquota", NULL)) &&
-        ph_doctor_james_read(james, &limits, find_own_limit, &has_own_limits) && has_own_limits) {
-        ph_doctor_advise(james->doctor, "Posthouse enforces them, but James does not read them.",
-                         "run posthouse check --repair to move them to James's tables",
-                         "quotaLimit holds quota limits that an earlier Posthouse release stored");
     }
 }
 

@@ -132,7 +132,7 @@ static enum ph_step set_subscription(struct ph_conn *conn, struct ph_imap_sessio
     const struct ph_bytes given = name;
     name = ph_imap_canonical(session, name);
     int result = ph_subscription_set(mailboxes_of(conn), &access, access.user, name, is_subscribed, &err);
-    /* Earlier releases stored a name in one of James's namespaces as it was given. */
+    /* A subscription can outlive a mailbox whose own name looked like one in James's namespaces. */
     if (result == PH_OK && !is_subscribed && ph_bytes_starts(given, PH_BYTES("#")) &&
         !ph_bytes_eq(given, name)) {
         result = ph_subscription_set(mailboxes_of(conn), &access, access.user, given, false, &err);

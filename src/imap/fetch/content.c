@@ -109,7 +109,7 @@ int ph_imap_fetch_tree(struct ph_conn *conn, struct ph_imap_session *session,
             fetching->tree = root;
             return PH_OK;
         }
-        /* Of a later version, perhaps. */
+        /* The stored structure is damaged. */
         fetching->row.has_structure = false;
     }
     return parse_tree(conn, session, fetching, err);

@@ -29,7 +29,7 @@ struct verdict {
 
 /* The part of a query state after "~". */
 struct summary {
-    bool has_digest; /* false in a state from an earlier release */
+    bool has_digest; /* false in the state of an unfiltered page (query_page.c) */
     bool has_boundary;
     bool has_raced;
     struct ph_query_digest digest;

@@ -307,7 +307,7 @@ static struct ph_jmap_change merge(const struct ph_jmap_change *list, size_t cou
         merged.has_moved |= one->has_moved;
         merged.came_back |= one->came_back;
         if (one->last_uid > 0) {
-            /* An earlier release logged the loss of \Deleted like an expunge, so one UID can leave twice. */
+            /* A log row without a trailer shows the loss of \Deleted like an expunge, so one UID can leave twice. */
             merged.came_back |= merged.folder == one->folder && merged.first_uid <= one->last_uid &&
                                 one->first_uid <= merged.last_uid;
             merged.folder = one->folder;

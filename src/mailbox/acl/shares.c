@@ -161,7 +161,6 @@ struct ph_shares_reading {
     const struct ph_membership *groups;
     const struct ph_deputation *deputations;
     struct ph_arena groups_arena; /* of both */
-    bool is_for_cache;
     /* Of the mailbox whose list and name are read. */
     struct ph_mailbox_row row;
     PH_ARRAY(struct ph_acl_entry) entries;
@@ -180,7 +179,7 @@ static int add_id(const struct ph_uuid *mailbox, void *ctx)
         }
     }
     struct budget *budget = reading->budget;
-    if (reading->is_for_cache && budget->used == budget->max) {
+    if (budget->used == budget->max) {
         budget->is_exceeded = true;
         return ENOUGH;
     }
@@ -276,8 +275,7 @@ static void add_deputy_entry(struct ph_shares_reading *reading)
 static bool is_kept_out(const struct ph_shares_reading *reading, struct ph_bytes name)
 {
     struct ph_accounts *accounts = reading->mailboxes->accounts;
-    return reading->is_for_cache && accounts != NULL &&
-           ph_domains_are_apart(accounts, reading->row.user, name);
+    return accounts != NULL && ph_domains_are_apart(accounts, reading->row.user, name);
 }
 
 /* Returns an identifier that applies to the user in the same way as IDENTIFIER, but names no group. */
@@ -439,7 +437,6 @@ static struct ph_shares_reading *new_member_reading(struct ph_mailboxes *mailbox
 {
     struct ph_shares_reading *reading = new_reading(mailboxes, user, generation, out_reads);
     struct ph_shares *shares = reading->shares;
-    reading->is_for_cache = true;
     shares->settings_mark = settings_mark_of(mailboxes);
     shares->groups_mark = ph_memberships_mark(mailboxes);
     if (shares->groups_mark != 0 && user.len > 0) {
@@ -468,10 +465,8 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
         if (shares->count > 0) {
             sort(shares);
         }
-        if (reading->is_for_cache) {
-            keep(reading->mailboxes->shares, shares);
-        }
-        if (reading->is_for_cache && shares->user[0] != '\0') {
+        keep(reading->mailboxes->shares, shares);
+        if (shares->user[0] != '\0') {
             report_budget(reading->mailboxes->log, shares->user, &reading->own);
             report_budget(reading->mailboxes->log, "anyone", &reading->anyone);
         }
@@ -550,25 +545,5 @@ int ph_mailbox_list_shared(struct ph_mailboxes *mailboxes, const struct ph_acces
 {
     struct ph_shares *shares;
     const int result = ph_shares_get(mailboxes, access->user, &shares, err);
-    return result == PH_OK ? list_shares(shares, each, ctx) : result;
-}
-
-int ph_mailbox_list_maybe_shared(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                                 struct ph_bytes new_name,
-                                 int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
-                                 struct ph_error *err)
-{
-    struct ph_shares *shares;
-    struct ph_db_read reads[PH_SHARES_READS];
-    struct ph_shares_reading *reading = new_reading(mailboxes, user, 0, reads);
-    reading->groups = ph_granted_groups(mailboxes, &reading->groups_arena);
-    if (mailboxes->accounts != NULL) {
-        reading->deputations = ph_deputations_of(mailboxes->accounts, user, &reading->groups_arena);
-        if (reading->deputations == NULL && new_name.len > 0) {
-            reading->deputations = ph_deputations_of(mailboxes->accounts, new_name, &reading->groups_arena);
-        }
-    }
-    int result = ph_db_query_each(mailboxes->db, reads, PH_SHARES_READS, NULL, take_ids, reading, err);
-    result = end_reading(reading, result, &shares, err);
     return result == PH_OK ? list_shares(shares, each, ctx) : result;
 }

@@ -3,8 +3,8 @@
  * What others share with a user: every mailbox that the user may know of or post to, with the user's rights to it.
  *
  * Read at once for a user, and kept for a while: where this process has the store alone, until something changes in any list or
- * any shared mailbox's name; where other nodes have it too, PH_SHARES_KEPT_MS at most, because James and 0.2.0 do not
- * announce their changes. If groups or deputies have rights, it also expires with the memberships (account/mapping/groups.h).
+ * any shared mailbox's name; where other nodes have it too, PH_SHARES_KEPT_MS at most, because James does not
+ * announce its changes. If groups or deputies have rights, it also expires with the memberships (account/mapping/groups.h).
  * Rights are decided in mailbox/acl/rights.h, for which this is.
  *
  * Threads: any; what was got stays as it is. Blocking: the store and the directory, when it is read.
@@ -56,12 +56,6 @@ const struct ph_share *ph_shares_find_name(const struct ph_shares *shares, struc
 /* Returns PH_EUNAVAILABLE if a share may be missing because the members of a group could not be read. */
 int ph_shares_check_complete(const struct ph_shares *shares, struct ph_error *err) PH_MUST_USE;
 
-/* Like ph_mailbox_list_shared, as if USER were in every group and no domain were isolated, and without a limit. It does not use the
- * directory, which may be renaming the user. NEW_NAME is the target of such a rename, or empty. */
-int ph_mailbox_list_maybe_shared(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                                 struct ph_bytes new_name,
-                                 int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
-                                 struct ph_error *err) PH_MUST_USE;
 /* Calls EACH for every mailbox that others let ACCESS's user look up, by owner and name; stops with its result where that is not
  * 0. */
 int ph_mailbox_list_shared(struct ph_mailboxes *mailboxes, const struct ph_access *access,

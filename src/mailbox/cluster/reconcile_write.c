@@ -39,7 +39,7 @@ struct ph_bytes ph_reconcile_mark_key(const struct ph_uuid *mailbox, const struc
     return ph_bytes_str(ph_arena_printf(arena, "#%s/%s", first, second));
 }
 
-/* It is written before the plan's removals. Its value is Cassandra's time in microseconds; earlier releases wrote 1. */
+/* It is written before the plan's removals. Its value is Cassandra's time in microseconds. */
 static void mark(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *id,
                  struct ph_plan *plan)
 {

@@ -82,7 +82,7 @@ static int take(size_t index, const struct ph_message_state *state, void *ctx)
         return PH_OK;
     }
     add_flags(reading->arena, email, state->kept.flags, state->kept.keywords);
-    /* Of several that with most columns: one may be of an old version. */
+    /* Of several that with most columns: one may not be denormalized. */
     if (email->mailbox_count == 0 ||
         (email->row.bodystructure.ptr == NULL && state->row.bodystructure.ptr != NULL)) {
         email->row = state->row;
@@ -91,7 +91,7 @@ static int take(size_t index, const struct ph_message_state *state, void *ctx)
     return PH_OK;
 }
 
-/* What a row of an old version lacks, or one that James made. */
+/* What a row lacks that is not denormalized. */
 static int complete(struct ph_mailboxes *mailboxes, struct ph_email *email, struct ph_summary *summary,
                     struct ph_arena *arena, struct ph_error *err)
 {

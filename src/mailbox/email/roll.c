@@ -111,7 +111,7 @@ uint64_t ph_roll_hash(const struct ph_roll_reading *reading)
     return value >> 1; /* where a MODSEQ fits this does */
 }
 
-/* Rows of old versions, or of James, may not say how large a message is, or when it came. */
+/* Rows that are not denormalized may not say how large a message is, or when it came. */
 static void complete(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                      struct ph_roll_message *message)
 {

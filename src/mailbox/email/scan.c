@@ -91,7 +91,7 @@ static void begin_page(struct ph_mail_scan *scan, size_t count)
     scan->index = 0;
 }
 
-/* Completes the rows of older releases and of James in parallel. */
+/* Completes the rows that are not denormalized, in parallel. */
 static void complete_page(struct ph_mail_scan *scan)
 {
     struct ph_message_row *rows[PH_MAIL_SCAN_PAGE];

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The last three bytes of a block's id are a mark, the format and the kind, so the list says which blocks to read. The stored
- * bytes start with a checksum that also covers the ids of the block and of its messages. An earlier release takes such a block
- * for damaged and removes it, and this one removes the blocks of earlier releases.
+ * bytes start with a checksum that also covers the ids of the block and of its messages. A block with another mark or
+ * format is removed and built again, like a damaged one.
  */
 #include "mailbox/fts/block_store.h"
 

@@ -27,7 +27,7 @@ void ph_block_store_fini(struct ph_block_store *store);
 /* False until `schema upgrade` has created the tables. */
 bool ph_block_store_is_ready(const struct ph_block_store *store);
 
-/* Returns the kind of a listed block, or PH_BLOCK_KINDS if it has the format of another release. */
+/* Returns the kind of a listed block, or PH_BLOCK_KINDS if its id has another mark or format. */
 enum ph_block_kind ph_block_row_kind(const struct ph_text_block_row *row);
 static inline size_t ph_block_row_count(const struct ph_text_block_row *row)
 {

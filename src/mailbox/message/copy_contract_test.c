@@ -500,7 +500,7 @@ static void the_old_name_of_a_mailbox_takes_no_mail_along(void **state)
                      PH_OK);
     assert_int_equal(move(f, &id, 1), 1);
     assert_int_equal(delete_work(f), PH_ENOTFOUND);
-    /* As an APPEND of 0.2.0 at the moment of the rename does. */
+    /* A late write puts the old name back into the index. */
     const struct ph_mailbox_row old = {f->work.id, f->work.user, f->work.name, f->work.uid_validity};
     struct ph_plan plan;
     ph_plan_init(&plan, &f->mail.arena);

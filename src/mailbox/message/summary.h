@@ -24,7 +24,7 @@ int ph_message_summary_read(struct ph_mailboxes *mailboxes, struct ph_message_re
                             struct ph_summary *summary, struct ph_bytes *out_envelope,
                             struct ph_bytes *out_structure, struct ph_error *err) PH_MUST_USE;
 
-/* For rows of old versions, or of James, side by side: where their headers lie, from messageV3; and unless SUMMARY is NULL their envelopes, which are
+/* For rows that are not denormalized, side by side: where their headers lie, from messageV3; and unless SUMMARY is NULL their envelopes, which are
  * ARENA's. Some may be left without; who asks for such a one alone hears why. Blocking. */
 void ph_messages_complete(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, size_t count,
                           struct ph_summary *summary, struct ph_arena *arena);

@@ -326,7 +326,7 @@ static int resolve(struct ph_catalog *catalog, struct ph_catalog_entry *entry, s
     } else if (first != NULL && (!has_own || (named == NULL && catalog->mailboxes->caps.has_james_names))) {
         resolve_unknown(catalog, entry, first);
     } else if (!has_own) {
-        entry->closed_s = entry->listed_s; /* it is being created, or an earlier release has deleted it */
+        entry->closed_s = entry->listed_s; /* it is being created, or was deleted without being closed */
     } else {
         (void)remove_names(catalog, &entry->id, named);
         if (named == NULL) {

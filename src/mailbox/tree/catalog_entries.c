@@ -205,7 +205,7 @@ void ph_catalog_remove(struct ph_bytes owner, const struct ph_catalog_entry *ent
     }
 }
 
-/* A mailbox of an earlier release is in no catalog, and belongs to the name's holder when its row was written. */
+/* A mailbox that no catalog lists, as after a copy of the store, belongs to the name's holder when its row was written. */
 int ph_catalog_find_owner(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                           uint64_t written_us, struct ph_arena *arena, struct ph_catalog_owner *out_owner,
                           struct ph_error *err)

@@ -23,7 +23,7 @@ struct ph_bytes ph_james_name_parse(struct ph_bytes self, struct ph_bytes name, 
 /* Returns NAME in #private if it is SELF's, or else in #user. */
 struct ph_bytes ph_james_name_format(struct ph_bytes self, struct ph_bytes name, struct ph_arena *arena);
 
-/* Returns ROW unchanged if it is a plain name, as earlier releases of both servers stored it. */
+/* Returns ROW unchanged if it is a plain name, which James accepts too. */
 struct ph_bytes ph_james_subscription_parse(struct ph_bytes self, struct ph_bytes row,
                                             struct ph_arena *arena);
 struct ph_bytes ph_james_subscription_format(struct ph_bytes self, struct ph_bytes name,

@@ -16,7 +16,6 @@
 #include "base/array.h"
 #include "base/local.h"
 #include "base/utf8.h"
-#include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/news.h"
 #include "mailbox/tree/uses.h"
@@ -313,13 +312,12 @@ static void tell(struct setting *setting, struct ph_bytes entry)
                                          .name = ph_metadata_feed_name(&setting->arena, name, entry)});
 }
 
-static void list_for_reader(struct setting *setting)
+void ph_metadata_list_for_reader(struct ph_bytes user, const struct ph_uuid *mailbox, struct ph_plan *plan)
 {
     char text[PH_UUID_TEXT_LEN + 1];
-    ph_uuid_format(&setting->mailbox->id, text);
-    ph_record_put(&setting->plan, PH_RECORD_METADATA, setting->access->user,
-                  ph_bytes_str(ph_arena_printf(&setting->arena, "%s%s", mailbox_prefix, text)),
-                  PH_BYTES("1"));
+    ph_uuid_format(mailbox, text);
+    ph_record_put(plan, PH_RECORD_METADATA, user,
+                  ph_bytes_str(ph_arena_printf(plan->arena, "%s%s", mailbox_prefix, text)), PH_BYTES("1"));
 }
 
 static int set_scope(struct setting *setting, struct ph_bytes scope, struct ph_error *err)
@@ -357,7 +355,7 @@ static int set_scope(struct setting *setting, struct ph_bytes scope, struct ph_e
                                          place.before.len == 0 ? "" : (const char *)place.before.ptr,
                                          (int)entry->name.len, (const char *)entry->name.ptr));
         if (entry->has_value && !is_listed) {
-            list_for_reader(setting);
+            ph_metadata_list_for_reader(setting->access->user, &setting->mailbox->id, &setting->plan);
             is_listed = true;
         }
         if (entry->has_value) {
@@ -464,13 +462,6 @@ struct shared_ids {
     PH_ARRAY(struct ph_uuid) list;
 };
 
-static int add_shared_id(const struct ph_mailbox *mailbox, void *ctx)
-{
-    struct shared_ids *ids = ctx;
-    ph_array_push(&ids->list, mailbox->id);
-    return 0;
-}
-
 static int add_listed_id(const struct ph_record_entry *entry, void *ctx)
 {
     struct shared_ids *ids = ctx;
@@ -499,9 +490,6 @@ static int move_private(struct ph_mailboxes *mailboxes, struct ph_bytes from, st
     ph_arena_init(&arena, 0);
     int result = ph_records_list(mailboxes->db, PH_RECORD_METADATA, from, ph_bytes_str(mailbox_prefix),
                                  add_listed_id, &ids, err);
-    /* Releases up to 0.3.0 did not list the mailboxes. */
-    result = result == PH_OK ? ph_mailbox_list_maybe_shared(mailboxes, from, to, add_shared_id, &ids, err)
-                             : result;
     for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
         const struct ph_annotation_range range = private_range(mailboxes, from, &ids.list.items[i], &arena);
         result = to.len == 0 ? ph_store_annotation_clear(mailboxes->db, range, err)

@@ -2,6 +2,7 @@
 /*
  * A user's uses are records of the kind PH_RECORD_USES: the use -> the mailbox's id, or nothing where
  * nobody is to have it. So no use can be two mailboxes', whoever writes at the same time, and LIST reads one partition for all of them.
+ * The same records have "/ordinary/" and a name -> the id of the mailbox for which that name implies no use.
  */
 #include "mailbox/tree/uses.h"
 
@@ -41,6 +42,8 @@ static const struct {
     {"Sent Messages", PH_USE_SENT},  {"Trash", PH_USE_TRASH},
     {"Deleted Items", PH_USE_TRASH}, {"Deleted Messages", PH_USE_TRASH},
 };
+
+static const char ORDINARY[] = "/ordinary/";
 
 /* Returns the index of NAME among the known names, or PH_USE_NAMES. */
 static unsigned find_name(struct ph_bytes name)
@@ -99,6 +102,13 @@ bool ph_uses_are_possible(unsigned uses)
 
 void ph_uses_take(const struct ph_record_entry *entry, struct ph_uses *uses)
 {
+    if (ph_bytes_starts(entry->key, ph_bytes_str(ORDINARY))) {
+        const unsigned at = find_name(ph_bytes_from(entry->key, sizeof ORDINARY - 1));
+        struct ph_uuid id;
+        if (at < PH_USE_NAMES && ph_uuid_parse(entry->value, &id) == PH_OK) {
+            uses->named[at].ordinary = id;
+        }
+    }
     for (unsigned i = 0; i < PH_USE_COUNT; i++) {
         if (ph_bytes_eq(entry->key, ph_bytes_str(uses_known[i].key))) {
             struct ph_uuid id;
@@ -128,13 +138,19 @@ int ph_uses_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     return read_given(mailboxes, access->user, out_uses, err);
 }
 
+bool ph_uses_is_ordinary(const struct ph_uses *uses, const struct ph_mailbox *mailbox)
+{
+    const unsigned at = find_name(mailbox->name);
+    return at < PH_USE_NAMES && ph_uuid_eq(&uses->named[at].ordinary, &mailbox->id);
+}
+
 void ph_uses_see(struct ph_uses *uses, const struct ph_mailbox *mailbox)
 {
     for (unsigned i = 0; i < PH_USE_COUNT; i++) {
         uses->given[i].exists |= uses->given[i].is_given && ph_uuid_eq(&uses->given[i].id, &mailbox->id);
     }
     const unsigned at = find_name(mailbox->name);
-    if (at < PH_USE_NAMES) {
+    if (at < PH_USE_NAMES && !ph_uuid_eq(&uses->named[at].ordinary, &mailbox->id)) {
         uses->named[at].exists = true;
         uses->named[at].id = mailbox->id;
     }
@@ -278,6 +294,27 @@ void ph_uses_put(struct ph_bytes user, unsigned use, const struct ph_uuid *mailb
     }
 }
 
+static struct ph_bytes key_of_ordinary(unsigned at, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(arena, "%s%s", ORDINARY, names_known[at].name));
+}
+
+int ph_uses_make_ordinary(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                          struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_uses uses;
+    const int result = read_given(mailboxes, mailbox->user, &uses, err);
+    const unsigned at = find_name(mailbox->name);
+    ph_uses_see(&uses, mailbox);
+    if (result == PH_OK && at < PH_USE_NAMES && uses.named[at].exists && given_to(&uses, &mailbox->id) == 0) {
+        char text[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(&mailbox->id, text);
+        ph_record_put(plan, PH_RECORD_USES, mailbox->user, key_of_ordinary(at, plan->arena),
+                      ph_bytes_str(text));
+    }
+    return result;
+}
+
 /* ---- Uses that change with another mailbox's name ---- */
 
 /* Returns whether a mailbox with this name takes a use from one with another name. */
@@ -399,6 +436,11 @@ int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailb
             ph_record_remove(plan, PH_RECORD_USES, row->user, ph_bytes_str(uses_known[i].key));
             change.after.given[i].is_given = false;
             frees_a_use = true;
+        }
+    }
+    for (unsigned i = 0; result == PH_OK && i < PH_USE_NAMES; i++) {
+        if (ph_uuid_eq(&uses.named[i].ordinary, &row->id)) {
+            ph_record_remove(plan, PH_RECORD_USES, row->user, key_of_ordinary(i, plan->arena));
         }
     }
     if (result == PH_OK && frees_a_use) {

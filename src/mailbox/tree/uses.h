@@ -4,7 +4,7 @@
  * "where do drafts go" get one answer. Who gives a use to another mailbox moves it there.
  *
  * A use that nobody gave to any mailbox is guessed by name: "Sent" is for sent mail, unless it was given another use. One that was
- * taken away is nobody's, and is not guessed.
+ * taken away is nobody's, and is not guessed. The name of a mailbox that is marked as ordinary implies no use.
  *
  * Uses are a user's, and are given to his own mailboxes only: nobody's mail goes to others because they share a mailbox. They go
  * by the mailbox's id, so they survive RENAME, and go with DELETE. Of two that are given at the same moment the later stands.
@@ -48,7 +48,8 @@ struct ph_uses {
     struct {
         bool exists;
         struct ph_uuid id;
-    } named[PH_USE_NAMES]; /* the mailboxes whose names say something */
+        struct ph_uuid ordinary; /* the mailbox for which this name implies nothing; all 0: none */
+    } named[PH_USE_NAMES];       /* the mailboxes whose names say something */
 };
 
 /* Reads which uses were given. Then every mailbox of the user is to be shown, in any order, before ph_uses_of is asked. */
@@ -74,6 +75,12 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
 int ph_mailbox_create_for(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           struct ph_bytes user, struct ph_bytes name, unsigned uses,
                           struct ph_error *err) PH_MUST_USE;
+
+/* Adds to PLAN that the present name of MAILBOX implies no use for it. Adds nothing if that is so already, or if it was given a use.
+ * Checks no rights. */
+int ph_uses_make_ordinary(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                          struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
+bool ph_uses_is_ordinary(const struct ph_uses *uses, const struct ph_mailbox *mailbox);
 
 /* Where MAILBOX stands among the others, for programs that let people say so; it goes with the mailbox. PH_EDENIED. */
 int ph_uses_set_order(struct ph_mailboxes *mailboxes, const struct ph_access *access,

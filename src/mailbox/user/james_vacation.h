@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Vacation settings in Apache James's tables: `vacation`, and `vacation_notification_registry` for the senders who got
- * a reply. Only for a keyspace that has PH_JAMES_VACATION, and only for vacation.c. Reads block.
+ * a reply. Only for a keyspace that has PH_JAMES_VACATION. Reads block.
  */
 #ifndef PH_MAILBOX_JAMES_VACATION_H
 #define PH_MAILBOX_JAMES_VACATION_H

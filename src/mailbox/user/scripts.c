@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Every change reads the user's catalog, checks it, and applies one plan, under a lock that orders this process's changes.
- * scripts-private.h describes the two layouts.
+ * script_layout.h describes the two layouts.
  */
 #include <pthread.h>
 #include <xxhash.h>
@@ -15,14 +15,13 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/move-private.h"
 #include "mailbox/user/script_cache.h"
-#include "mailbox/user/scripts-private.h"
+#include "mailbox/user/script_layout.h"
 
 enum { LOCKS = 64 };
 static const uint64_t SECOND_US = 1000000;
 
 struct ph_scripts {
     const struct ph_script_layout *layout;
-    bool has_own_scripts; /* next to those of James 3.9, which releases up to 0.3.0 did not use */
     struct ph_script_limits limits;
     struct ph_script_cache *cache;
     atomic_bool is_in_use;           /* false: no user has a script, so deliveries read nothing */
@@ -55,14 +54,6 @@ struct ph_scripts *ph_scripts_new(struct ph_mailboxes *mailboxes)
     struct ph_scripts *scripts = ph_zalloc(sizeof *scripts);
     scripts->layout = ph_db_has_james_tables(mailboxes->db, PH_JAMES_SIEVE) ? &ph_script_layout_james
                                                                             : &ph_script_layout_annotations;
-    if (scripts->layout == &ph_script_layout_james &&
-        !ph_db_has_james_tables(mailboxes->db, PH_JAMES_SIEVE_QUOTA_3_8)) {
-        bool is_used = false;
-        scripts->has_own_scripts =
-            ph_script_layout_annotations.is_in_use(mailboxes->db, &is_used, &(struct ph_error){0}) != PH_OK ||
-            is_used;
-        atomic_store(&scripts->is_in_use, scripts->has_own_scripts);
-    }
     scripts->limits = (struct ph_script_limits){PH_SCRIPTS_DEFAULT_MAX_COUNT, PH_SCRIPTS_DEFAULT_MAX_BYTES};
     scripts->cache = ph_script_cache_new(
         mailboxes->caps.sees_all_changes ? PH_CACHE_FOREVER : PH_SCRIPTS_CACHE_SECONDS * SECOND_US);
@@ -109,19 +100,11 @@ static uint64_t state_of(const struct ph_script_list *list)
     return state;
 }
 
-/* A user who has scripts in our own layout keeps it until the last one is deleted. */
-static int choose_layout(struct ph_script_catalog *catalog, struct ph_error *err)
+static struct ph_script_catalog catalog_of(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                                           struct ph_arena *arena)
 {
-    const struct ph_scripts *scripts = catalog->mailboxes->scripts;
-    if (catalog->layout != NULL) {
-        return PH_OK;
-    }
-    struct ph_script_catalog own = {catalog->mailboxes, catalog->user, catalog->arena};
-    const int result = scripts->has_own_scripts ? ph_script_layout_annotations.read(&own, err) : PH_OK;
-    catalog->layout =
-        own.scripts.count > 0 || result != PH_OK ? &ph_script_layout_annotations : scripts->layout;
-    ph_array_fini(&own.scripts);
-    return result;
+    return (struct ph_script_catalog){
+        .mailboxes = mailboxes, .user = user, .arena = arena, .layout = mailboxes->scripts->layout};
 }
 
 /* Reads CATALOG. *OUT_LIST is a copy in its arena; the caller frees the catalog's array. */
@@ -129,7 +112,6 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_script_list
                         struct ph_error *err)
 {
     *out_list = (struct ph_script_list){0};
-    PH_TRY(choose_layout(catalog, err));
     PH_TRY(catalog->layout->read(catalog, err));
     if (catalog->scripts.count > 0) {
         out_list->count = catalog->scripts.count;
@@ -147,7 +129,7 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_script_list
 static int read_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
                      struct ph_script_list *out_list, struct ph_error *err)
 {
-    struct ph_script_catalog catalog = {.mailboxes = mailboxes, .user = user, .arena = arena};
+    struct ph_script_catalog catalog = catalog_of(mailboxes, user, arena);
     int result = read_catalog(&catalog, out_list, err);
     ph_array_fini(&catalog.scripts);
     return result;
@@ -173,7 +155,6 @@ static int fail_not_found(struct ph_bytes name, struct ph_error *err)
 static int read_content(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_bytes *out_content,
                         struct ph_error *err)
 {
-    PH_TRY(choose_layout(catalog, err));
     int result = ph_script_name_check(name, NULL) == PH_OK
                      ? catalog->layout->get(catalog, name, out_content, err)
                      : PH_ENOTFOUND;
@@ -184,7 +165,7 @@ int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *acces
                    struct ph_bytes name, struct ph_arena *arena, struct ph_bytes *out_content,
                    struct ph_error *err)
 {
-    struct ph_script_catalog catalog = {.mailboxes = mailboxes, .user = user, .arena = arena};
+    struct ph_script_catalog catalog = catalog_of(mailboxes, user, arena);
     PH_TRY(ph_rights_check_owner(access, user, err));
     return read_content(&catalog, name, out_content, err);
 }
@@ -233,7 +214,7 @@ static int begin_change(struct change *change, struct ph_mailboxes *mailboxes, c
                         struct ph_bytes user, struct ph_error *err)
 {
     *change = (struct change){
-        .catalog = {.mailboxes = mailboxes, .user = user, .arena = &change->arena},
+        .catalog = catalog_of(mailboxes, user, &change->arena),
         .lock = &mailboxes->scripts->locks[ph_hash_bytes(user) % LOCKS],
     };
     ph_arena_init(&change->arena, 0);
@@ -414,12 +395,6 @@ int ph_scripts_remove_user(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     int result = begin_change(&change, mailboxes, NULL, user, err);
     if (result == PH_ECORRUPT || (result == PH_OK && change.list.count > 0)) {
         change.catalog.layout->remove_all(&change.catalog);
-        if (change.catalog.layout != mailboxes->scripts->layout) { /* those that ours have hidden */
-            struct ph_script_catalog hidden = {mailboxes, user, &change.arena};
-            ph_plan_init(&hidden.plan, &change.arena);
-            mailboxes->scripts->layout->remove_all(&hidden);
-            ph_plan_join(&change.catalog.plan, &hidden.plan);
-        }
         result = PH_OK;
     }
     return end_change(&change, result, err);

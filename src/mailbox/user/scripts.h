@@ -35,8 +35,7 @@ struct ph_script_info {
     uint64_t version; /* changes with the content */
     uint64_t size_bytes;
     bool is_active;
-    uint64_t
-        stored_us; /* when its content was last stored; for a script of 0.2.0 or earlier, when it was created */
+    uint64_t stored_us; /* when its content was last stored; if that is not recorded, when it was created */
 };
 
 struct ph_script_list {

@@ -4,7 +4,7 @@
  *
  *     /content/NAME        the script
  *     /index/active        the name of the active script
- *     /index/script/NAME   "id version size time"; 0.2.0 neither writes nor reads the time
+ *     /index/script/NAME   "id version size time"; without the time, that of the id counts
  *
  * The index sorts last, so a listing reads no content. All writes of a change have one partition key and one stage, so Cassandra
  * applies them as one batch. One more row, under an id of its own, records that any script was ever stored.
@@ -13,7 +13,7 @@
 
 #include "account/records.h"
 #include "mailbox/mailbox-private.h"
-#include "mailbox/user/scripts-private.h"
+#include "mailbox/user/script_layout.h"
 
 #define CONTENT_PREFIX "/content/"
 #define INDEX_PREFIX "/index/"

@@ -12,7 +12,7 @@
 #include "db/james_tables.h"
 #include "db/statement_ids.h"
 #include "mailbox/mailbox-private.h"
-#include "mailbox/user/scripts-private.h"
+#include "mailbox/user/script_layout.h"
 #include "store/account/james_limit.h"
 
 enum { USAGE_CHECK_SECONDS = 5 };

@@ -7,8 +7,7 @@
  *                        In the same id, marks for Sieve replies: "#reader", and "#reader handle".
  *     of all together    the user -> "from to": who is away, in one read
  *
- * A keyspace with Apache James's vacation tables has the settings there instead. Annotations that an earlier release
- * wrote in such a keyspace apply until James's row is newer, and are removed when Posthouse next writes the settings.
+ * A keyspace with Apache James's vacation tables has the settings there instead.
  */
 #include "mailbox/user/vacation.h"
 
@@ -106,34 +105,29 @@ static int take_entry(const struct ph_record_entry *entry, void *ctx)
     return 0;
 }
 
-/* Reads the settings that apply, and sets *OUT_IS_ANNOTATED if they are the annotations. */
-static int read_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
-                         struct ph_vacation *out_vacation, bool *out_is_annotated, struct ph_error *err)
+int ph_vacation_read_records(struct ph_db *db, struct ph_bytes user, struct ph_arena *arena,
+                             struct ph_vacation *out_vacation, struct ph_error *err)
 {
     struct reading reading = {arena, out_vacation};
-    *out_is_annotated = true;
-    if (uses_james(mailboxes)) {
-        int64_t james_us = 0;
-        int64_t own_us = 0;
-        int result = ph_james_vacation_get(mailboxes->db, user, arena, out_vacation, &james_us, err);
-        result = result == PH_OK ? ph_records_written(mailboxes->db, PH_RECORD_VACATION, user, &own_us, err)
-                                 : result;
-        *out_is_annotated = own_us > james_us;
-        if (result != PH_OK || !*out_is_annotated) {
-            return result;
-        }
-    }
     *out_vacation = (struct ph_vacation){0};
-    return ph_records_list(mailboxes->db, PH_RECORD_VACATION, user, PH_BYTES("/"), take_entry, &reading, err);
+    return ph_records_list(db, PH_RECORD_VACATION, user, PH_BYTES("/"), take_entry, &reading, err);
+}
+
+static int read_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
+                         struct ph_vacation *out_vacation, struct ph_error *err)
+{
+    int64_t written_us;
+    return uses_james(mailboxes)
+               ? ph_james_vacation_get(mailboxes->db, user, arena, out_vacation, &written_us, err)
+               : ph_vacation_read_records(mailboxes->db, user, arena, out_vacation, err);
 }
 
 int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                     struct ph_arena *arena, struct ph_vacation *out_vacation, struct ph_error *err)
 {
-    bool is_annotated;
     *out_vacation = (struct ph_vacation){0};
     int result = ph_rights_check_owner(access, user, err);
-    return result == PH_OK ? read_settings(mailboxes, user, arena, out_vacation, &is_annotated, err) : result;
+    return result == PH_OK ? read_settings(mailboxes, user, arena, out_vacation, err) : result;
 }
 
 static void put(struct ph_plan *plan, struct ph_bytes user, const char *key, struct ph_bytes value,
@@ -178,14 +172,6 @@ static void forget_list(struct ph_vacations *vacations)
     pthread_mutex_unlock(&vacations->lock);
 }
 
-static int remove_annotations(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
-                              struct ph_error *err)
-{
-    ph_records_remove(plan, PH_RECORD_VACATION, user);
-    ph_records_remove(plan, PH_RECORD_VACATION_REPLIES, user);
-    return remove_from_list(mailboxes, user, plan, err);
-}
-
 static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                         const struct ph_vacation *vacation, struct ph_error *err)
 {
@@ -195,10 +181,10 @@ static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     ph_plan_init(&plan, &arena);
     ph_james_vacation_put(&plan, user, vacation);
     ph_james_vacation_clear_replies(&plan, user);
-    int result = remove_annotations(mailboxes, user, &plan, err);
+    ph_records_remove(&plan, PH_RECORD_VACATION_REPLIES, user);
     ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VACATION_CHANGED,
                              user);
-    result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
+    const int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     forget_list(mailboxes->vacations);
     return result;
@@ -262,50 +248,9 @@ int ph_vacation_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user
         ph_james_vacation_remove(plan, user);
         ph_james_vacation_clear_replies(plan, user);
     }
-    return remove_annotations(mailboxes, user, plan, err);
-}
-
-struct moving {
-    struct ph_plan plan;
-    struct ph_bytes user;
-    int64_t now_ms;
-};
-
-static int move_reply(const struct ph_record_entry *entry, void *ctx)
-{
-    struct moving *moving = ctx;
-    const int64_t age_ms = moving->now_ms - take_ms(entry->value);
-    const int64_t seconds = (PH_VACATION_ANSWER_DAYS * DAY_MS - (age_ms < 0 ? 0 : age_ms)) / 1000;
-    if (seconds > 0) {
-        ph_james_vacation_record_reply(&moving->plan, moving->user, ph_bytes_from(entry->key, 1), seconds);
-    }
-    return 0;
-}
-
-int ph_vacation_move_to_james(struct ph_mailboxes *mailboxes, struct ph_bytes user, bool is_dry_run,
-                              bool *out_is_found, struct ph_error *err)
-{
-    *out_is_found = false;
-    if (!uses_james(mailboxes)) {
-        return PH_OK;
-    }
-    struct ph_arena arena;
-    struct ph_vacation vacation;
-    struct moving moving = {.user = user, .now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000)};
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&moving.plan, &arena);
-    int result = read_settings(mailboxes, user, &arena, &vacation, out_is_found, err);
-    if (result == PH_OK && *out_is_found && !is_dry_run) {
-        ph_james_vacation_put(&moving.plan, user, &vacation);
-        result = ph_records_list(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, PH_BYTES("/"), move_reply,
-                                 &moving, err);
-        result = result == PH_OK ? ph_db_apply(mailboxes->db, &moving.plan, err) : result;
-        ph_plan_init(&moving.plan, &arena); /* the annotations go only after the copy is durable */
-        result = result == PH_OK ? remove_annotations(mailboxes, user, &moving.plan, err) : result;
-        result = result == PH_OK ? ph_db_apply(mailboxes->db, &moving.plan, err) : result;
-    }
-    ph_arena_fini(&arena);
-    return result;
+    ph_records_remove(plan, PH_RECORD_VACATION, user);
+    ph_records_remove(plan, PH_RECORD_VACATION_REPLIES, user);
+    return remove_from_list(mailboxes, user, plan, err);
 }
 
 /* ---- Who is away ---- */
@@ -346,11 +291,10 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
     struct ph_vacations fresh = {0};
     const uint64_t started_us = ph_mono_us(mailboxes->clock);
     ph_arena_init(&fresh.arena, 0);
-    int result = ph_records_list(mailboxes->db, PH_RECORD_VACATION_INDEX, PH_BYTES(""), PH_BYTES(""),
-                                 take_away, &fresh, &ignored);
-    if (result == PH_OK && uses_james(mailboxes)) {
-        result = ph_james_vacation_list(mailboxes->db, add_away, &fresh, &ignored);
-    }
+    const int result = uses_james(mailboxes)
+                           ? ph_james_vacation_list(mailboxes->db, add_away, &fresh, &ignored)
+                           : ph_records_list(mailboxes->db, PH_RECORD_VACATION_INDEX, PH_BYTES(""),
+                                             PH_BYTES(""), take_away, &fresh, &ignored);
     if (result == PH_OK && fresh.count > 0) {
         qsort(fresh.list, fresh.count, sizeof *fresh.list, compare);
     }
@@ -393,19 +337,6 @@ static bool is_within(int64_t from_ms, int64_t to_ms, int64_t now_ms)
     return from_ms <= now_ms && (to_ms == 0 || now_ms < to_ms);
 }
 
-/* Checks FOUND and its neighbours, because a user can be listed twice: in the annotations and in James's table. */
-static bool is_away(const struct ph_vacations *vacations, const struct away *found, int64_t now_ms)
-{
-    const size_t at = (size_t)(found - vacations->list);
-    for (size_t i = at == 0 ? 0 : at - 1; i <= at + 1 && i < vacations->count; i++) {
-        const struct away *away = &vacations->list[i];
-        if (ph_bytes_eq(away->user, found->user) && is_within(away->from_ms, away->to_ms, now_ms)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool ph_vacation_is_active(const struct ph_mailboxes *mailboxes, const struct ph_vacation *vacation)
 {
     const int64_t now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000);
@@ -433,7 +364,7 @@ bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
     if (vacations->count > 0) {
         found = bsearch(&wanted, vacations->list, vacations->count, sizeof *vacations->list, compare);
     }
-    bool is_on = found != NULL && is_away(vacations, found, now_ms);
+    bool is_on = found != NULL && is_within(found->from_ms, found->to_ms, now_ms);
     pthread_mutex_unlock(&vacations->lock);
     return is_on;
 }
@@ -461,24 +392,12 @@ static int is_due_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes us
         return is_due_by_annotations(mailboxes, user, reader, out_is_due, err);
     }
     bool has_replied = false;
-    *out_is_due = false;
     int result = ph_james_vacation_has_replied(mailboxes->db, user, address, &has_replied, err);
     if (result == PH_OK && !has_replied && !ph_bytes_eq(address, reader)) {
         result = ph_james_vacation_has_replied(mailboxes->db, user, reader, &has_replied, err);
     }
-    if (result != PH_OK || has_replied) {
-        return result;
-    }
-    /* James cannot clear the annotated replies, so they count only as long as the annotated settings do. */
-    struct ph_arena arena;
-    struct ph_vacation vacation;
-    bool is_annotated;
-    ph_arena_init(&arena, 0);
-    result = read_settings(mailboxes, user, &arena, &vacation, &is_annotated, err);
-    ph_arena_fini(&arena);
-    *out_is_due = result == PH_OK;
-    return result == PH_OK && is_annotated ? is_due_by_annotations(mailboxes, user, reader, out_is_due, err)
-                                           : result;
+    *out_is_due = result == PH_OK && !has_replied;
+    return result;
 }
 
 static int note_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
@@ -570,14 +489,13 @@ int ph_vacation_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, 
     struct ph_arena arena;
     struct ph_plan plan;
     struct ph_vacation vacation = {0};
-    bool is_annotated = false;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     int result = ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_VACATION, from, to, err);
     result = result == PH_OK
                  ? ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_VACATION_REPLIES, from, to, err)
                  : result;
-    result = result == PH_OK ? read_settings(mailboxes, to, &arena, &vacation, &is_annotated, err) : result;
+    result = result == PH_OK ? read_settings(mailboxes, to, &arena, &vacation, err) : result;
     if (result == PH_OK && vacation.is_enabled) {
         add_to_list(to, &vacation, &plan);
     }

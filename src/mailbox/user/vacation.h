@@ -60,10 +60,9 @@ int ph_vacation_note(struct ph_mailboxes *mailboxes, const struct ph_vacation_re
 /* Returns whether VACATION is enabled and the current time is within its dates. */
 bool ph_vacation_is_active(const struct ph_mailboxes *mailboxes, const struct ph_vacation *vacation);
 
-/* Finds out whether an earlier release stored USER's settings outside Apache James's tables. Unless IS_DRY_RUN, moves them
- * there, with the record of replies. Finds nothing in a store without those tables. */
-int ph_vacation_move_to_james(struct ph_mailboxes *mailboxes, struct ph_bytes user, bool is_dry_run,
-                              bool *out_is_found, struct ph_error *err) PH_MUST_USE;
+/* Reads the settings in USER's records into ARENA, even where Apache James's tables apply instead. Checks no rights. */
+int ph_vacation_read_records(struct ph_db *db, struct ph_bytes user, struct ph_arena *arena,
+                             struct ph_vacation *out_vacation, struct ph_error *err) PH_MUST_USE;
 
 /* ---- For the mailbox layer ---- */
 

@@ -25,7 +25,7 @@ enum ph_imap_source_view { PH_IMAP_SOURCE_NO_VIEW, PH_IMAP_SOURCE_VIEW_ALL, PH_I
 struct ph_imap_source_folder {
     char *wire;          /* the name on the server */
     char *name;          /* the mailbox that it asks for */
-    char *former;        /* the mailbox that release 65c5c32 imported it into */
+    char *former;        /* another mailbox that may hold its imported mail */
     struct ph_bytes use; /* the special-use attribute; static */
     enum ph_imap_source_view view;
     struct ph_remote_counts status;

@@ -48,7 +48,7 @@ static char *name_of(struct ph_imap_source *account)
     return text;
 }
 
-/* Returns the name that release 65c5c32 gave to the folder in the LIST response, with '_' for each dot. */
+/* Returns the name of the folder in the LIST response, with '_' for each dot. */
 static char *former_name_of(const struct ph_remote *remote)
 {
     const struct ph_remote_names names = {remote->answer.delimiter, ph_buf_view(&remote->prefix)};

@@ -88,9 +88,8 @@ static int take_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
             continue;
         }
         for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
-            if (is_limit_of(rows, "mailbox", type) ||
-                (ph_db_has_james_tables(all->db, PH_JAMES_READS_LIMITS_3_9) &&
-                 is_limit_of(rows, "MAILBOX", type))) {
+            if (ph_db_has_james_tables(all->db, PH_JAMES_READS_LIMITS_3_9) &&
+                is_limit_of(rows, "MAILBOX", type)) {
                 merge(merged, type, rows, 1, 2);
             }
         }
@@ -263,7 +262,10 @@ void ph_store_limit_set(const struct ph_db *db, struct ph_plan *plan, enum ph_qu
                                  max == NULL ? PH_STMT_QUOTA_JAMES_3_9_DELETE : PH_STMT_QUOTA_JAMES_3_9_PUT,
                                  0, params, max == NULL ? 3 : 4);
     }
-    if (max == NULL || ph_store_james_limits_apply(db)) {
+    if (ph_store_james_limits_apply(db)) {
+        return;
+    }
+    if (max == NULL) {
         ph_store_quota_limit_remove(plan, scope, name, type);
     } else {
         const struct ph_quota_limit_row row = {scope, name, type, *max};
@@ -271,16 +273,23 @@ void ph_store_limit_set(const struct ph_db *db, struct ph_plan *plan, enum ph_qu
     }
 }
 
-int ph_store_james_limit_move(struct ph_db *db, const struct ph_quota_limit_row *row, struct ph_error *err)
+int ph_store_james_limit_is_older(struct ph_db *db, const struct ph_quota_limit_row *row, bool *out_is_older,
+                                  struct ph_error *err)
 {
-    struct merged merged;
-    PH_TRY(read_name(db, row->scope, row->name, &merged, err));
-    if (!merged.limits.is_set[row->type]) {
-        return PH_OK;
-    }
     PH_LOCAL_ARENA(arena);
-    struct ph_plan plan;
-    ph_plan_init(&plan, &arena);
-    ph_store_limit_set(db, &plan, row->scope, row->name, row->type, &merged.limits.max[row->type]);
-    return ph_db_apply(db, &plan, err);
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
+    struct ph_db_read reads[READS_PER_NAME_MAX];
+    struct merged james;
+    int64_t written_us = 0;
+    PH_TRY(read_name(db, row->scope, row->name, &james, err));
+    build_reads(&arena, row->scope, row->name, reads);
+    PH_TRY(ph_db_query_values(db, reads[0].stmt, reads[0].params, reads[0].param_count, &rows, err));
+    int result;
+    while ((result = ph_rows_next(rows, err)) == 1) {
+        if (is_limit_of(rows, "mailbox", row->type)) {
+            (void)ph_row_i64(rows, 2, &written_us);
+        }
+    }
+    *out_is_older = !james.limits.is_set[row->type] || james.written_us[row->type] < written_us;
+    return result;
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The quota limits of Apache James. 3.8 has them in maxQuota, domainMaxQuota and defaultMaxQuota2, and 3.9 in quotaLimit, with the
- * component MAILBOX. Earlier releases of Posthouse wrote the component `mailbox` even there; setting a limit removes that row.
+ * component MAILBOX.
  *
- * Posthouse reads the place that James reads, and that row; the newer write applies. It writes the tables of 3.8 whenever they exist,
+ * Posthouse reads the place that James reads. It writes the tables of 3.8 whenever they exist,
  * because James 3.9 copies them when it migrates.
  */
 #ifndef PH_STORE_JAMES_LIMIT_H
@@ -23,9 +23,9 @@ void ph_store_limit_set(const struct ph_db *db, struct ph_plan *plan, enum ph_qu
 int ph_store_james_sieve_limit(struct ph_db *db, struct ph_bytes user, uint64_t *bytes,
                                struct ph_error *err) PH_MUST_USE;
 
-/* Moves the limit that ROW names to where James reads it, unless James has a newer one. Only where
+/* Finds out whether James's limit is missing or older than ROW, which has the component `mailbox`. Only where
  * ph_store_james_limits_apply. Blocks. */
-int ph_store_james_limit_move(struct ph_db *db, const struct ph_quota_limit_row *row,
-                              struct ph_error *err) PH_MUST_USE;
+int ph_store_james_limit_is_older(struct ph_db *db, const struct ph_quota_limit_row *row, bool *out_is_older,
+                                  struct ph_error *err) PH_MUST_USE;
 
 #endif

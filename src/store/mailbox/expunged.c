@@ -2,7 +2,7 @@
 /*
  * UIDs are written as IMAP writes them, "3:7,9": short for who deletes all that came, and to be read by people.
  *
- * The column `messages` may end in a trailer, which earlier releases ignore because it is shorter than an id. It is IN_ORDER if the ids
+ * The column `messages` may end in a trailer, which is shorter than an id. It is IN_ORDER if the ids
  * are in the order of the UIDs, followed by a MODSEQ in a row of messages that lose \Deleted.
  */
 #include "store/mailbox/expunged.h"

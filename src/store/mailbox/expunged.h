@@ -37,10 +37,10 @@ struct ph_expunged {
     uint64_t written_us; /* 0: not known */
     struct ph_bytes uids;
     struct ph_bytes messages; /* PH_UUID_BYTES each, for ph_uuid_from_sortable */
-    bool has_messages;        /* false: a row of an old version */
+    bool has_messages;        /* false: the row has only UIDs */
     bool is_in_order;         /* MESSAGES are in the order of UIDS */
-    uint64_t hidden_modseq; /* of ph_store_expunged_add_undeleted; otherwise, and from earlier releases, 0 */
-    bool is_start;          /* the row of ph_store_expunged_add_start, which names no message */
+    uint64_t hidden_modseq;   /* of ph_store_expunged_add_undeleted; 0 in a row without that trailer */
+    bool is_start;            /* the row of ph_store_expunged_add_start, which names no message */
 };
 /* The rows of a mailbox, the latest MODSEQ first: EACH returns false to end it. */
 int ph_store_expunged_list(struct ph_db *db, const struct ph_uuid *mailbox_id,

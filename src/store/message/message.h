@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * messageV3: a message by id, whatever mailboxes hold it. Written only for Apache James; SQLite has rows of earlier programs, with
- * which their content goes. Read only where the metadata tables are incomplete.
+ * messageV3: a message by id, whatever mailboxes hold it. Written only for Apache James; on SQLite, a message that is not denormalized
+ * has a row, with which its content goes. Read only where the metadata tables are incomplete.
  */
 #ifndef PH_STORE_MESSAGE_H
 #define PH_STORE_MESSAGE_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Messages: imapUidTable is the truth of which message is in which mailbox; messageIdTable and pop3metadata follow
- * from it, and messageV3 has what rows of earlier programs lack.
+ * from it, and messageV3 has what the rows lack that are not denormalized.
  *
  * A row of a listing that the truth does not know is stale, with one exception: where the message's own row still stands, or its
  * content, and no mailbox has it, it was not deleted (deleting takes both with the last mailbox, in one transaction); it

@@ -2,28 +2,21 @@
 #include "task/repair/james_quotas.h"
 
 #include "mailbox/user/james_usage.h"
-#include "mailbox/user/vacation.h"
-#include "store/account/james_limit.h"
 #include "store/account/user.h"
 #include "task/repair/repair-private.h"
 
 enum { USER_ROWS, MESSAGE_ROWS };
-enum { WRONG_USAGE, OLD_LIMIT, OLD_VACATION };
+enum { WRONG_USAGE };
 
 static const char *const pass_names[] = {"users", NULL};
 
 static const struct ph_repair_kind kinds[] = {
     [WRONG_USAGE] = {"quota-usage", "James's quota usage counters are wrong", "recompute them"},
-    [OLD_LIMIT] = {"quota-limit", "a quota limit is stored where James does not read it",
-                   "move it to James's table"},
-    [OLD_VACATION] = {"vacation", "a vacation setting is stored where James does not read it",
-                      "move it to James's table"},
 };
 
 struct state {
     struct ph_repair_run run;
     struct ph_arena names; /* of the suspects */
-    struct ph_error *err;
 };
 
 struct suspect {
@@ -84,32 +77,12 @@ static int verify(struct ph_repair_run *run, void *list, size_t count, struct ph
 
 /* ---- The scan ---- */
 
-static int check_limit(const struct ph_quota_limit_row *row, void *ctx)
-{
-    struct state *state = ctx;
-    if (row->is_james) {
-        return PH_OK;
-    }
-    const bool moves = !state->run.options->is_dry_run;
-    const struct ph_bytes name = row->scope == PH_QUOTA_GLOBAL ? PH_BYTES("all") : row->name;
-    int result = moves ? ph_store_james_limit_move(state->run.options->db, row, state->err) : PH_OK;
-    return result == PH_OK ? report(&state->run, OLD_LIMIT, name, moves, state->err) : result;
-}
-
 static int check_user(struct state *state, struct ph_bytes user, struct ph_error *err)
 {
     struct ph_repair_run *run = &state->run;
     struct ph_mailboxes *mailboxes = run->options->mailboxes;
-    const bool is_dry_run = run->options->is_dry_run;
     struct suspect suspect = {0};
-    bool has_old_vacation;
-    int result = ph_vacation_move_to_james(mailboxes, user, is_dry_run, &has_old_vacation, err);
-    if (result == PH_OK && has_old_vacation) {
-        result = report(run, OLD_VACATION, user, !is_dry_run, err);
-    }
-    if (result == PH_OK && ph_james_usage_is_kept(mailboxes)) {
-        result = ph_james_usage_compare(mailboxes, user, &suspect.drift, err);
-    }
+    int result = ph_james_usage_compare(mailboxes, user, &suspect.drift, err);
     if (result == PH_OK && ph_james_usage_has_drift(&suspect.drift)) {
         suspect.user = ph_arena_bytes(&state->names, user);
         result = ph_repair_suspect(run, &suspect, err);
@@ -143,14 +116,7 @@ static int scan_users(struct state *state, struct ph_error *err)
 
 static int scan(struct ph_repair_run *run, struct ph_error *err)
 {
-    struct state *state = (struct state *)run;
-    struct ph_db *db = run->options->db;
-    state->err = err;
-    int result =
-        ph_store_james_limits_apply(db) ? ph_store_quota_limit_rows(db, check_limit, state, err) : PH_OK;
-    const bool has_user_tables =
-        ph_db_has_james_tables(db, PH_JAMES_USAGE_3_8 | PH_JAMES_USAGE_3_9 | PH_JAMES_VACATION);
-    return result == PH_OK && has_user_tables ? scan_users(state, err) : result;
+    return ph_james_usage_is_kept(run->options->mailboxes) ? scan_users((struct state *)run, err) : PH_OK;
 }
 
 static void init(struct ph_repair_run *run)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Recomputes Apache James's quota usage counters. Also moves the quota limits and vacation settings that earlier
- * releases stored where James does not read them.
+ * Recomputes Apache James's quota usage counters.
  *
  * A counter is corrected only if its difference is the same after the recheck delay, and is reported as repaired only
  * after it has been read back.

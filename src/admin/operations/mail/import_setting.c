@@ -233,6 +233,22 @@ static int import_use(struct ph_operation *op)
     return ph_db_apply(op->admin->db, &plan, op->err);
 }
 
+static int import_ordinary(struct ph_operation *op)
+{
+    struct ph_mailboxes *mailboxes = op->admin->mailboxes;
+    struct ph_access access = ph_op_access(op);
+    struct use_search search = {0};
+    struct ph_plan plan;
+    ph_plan_init(&plan, &op->arena);
+    PH_TRY(ph_op_user_name(op, "user", &access.user));
+    search.wanted.user = access.user;
+    PH_TRY(ph_op_text(op, "mailbox", &search.wanted.name));
+    PH_TRY(ph_mailbox_list(mailboxes, &access, access.user, see_mailbox, &search, op->err));
+    PH_TRY(search.is_found ? ph_uses_make_ordinary(mailboxes, &search.wanted, &plan, op->err) : PH_OK);
+    const bool is_missing = search.is_found ? plan.count > 0 : ph_op_flag(op, "dry_run");
+    return is_missing && note_missing(op) ? ph_db_apply(op->admin->db, &plan, op->err) : PH_OK;
+}
+
 struct holder_search {
     struct ph_uses uses;
     unsigned use;
@@ -300,7 +316,11 @@ int ph_op_import_setting(struct ph_operation *op)
     static const struct {
         const char *type;
         ph_operation_run *run;
-    } types[] = {{"rule", import_rule}, {"quota", import_quota}, {"dkim", import_dkim}, {"use", import_use}};
+    } types[] = {{"rule", import_rule},
+                 {"quota", import_quota},
+                 {"dkim", import_dkim},
+                 {"use", import_use},
+                 {"ordinary", import_ordinary}};
     struct ph_bytes type = {0};
     PH_TRY(ph_op_text(op, "type", &type));
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {

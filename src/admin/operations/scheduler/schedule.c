@@ -16,7 +16,6 @@ struct ph_schedule {
     struct ph_schedule_options options;
     struct ph_periodic *job;
     struct ph_error refusal; /* of the last task that this run could not submit */
-    uint32_t settled;        /* a bit for each upgrade that was found unnecessary */
 };
 
 /* ---- What is due ---- */
@@ -115,11 +114,7 @@ static int submit_due_tasks(void *ctx, struct ph_error *err)
     schedule->refusal = (struct ph_error){0};
     const int result = ph_store_task_list(schedule->options.admin->db, &arena, &rows, err);
     for (size_t i = 0; result == PH_OK && i < ph_recurring_task_count; i++) {
-        int64_t interval =
-            (schedule->settled >> i & 1U) != 0
-                ? 0
-                : ph_recurring_task_interval_ms(schedule->options.admin, &ph_recurring_tasks[i]);
-        schedule->settled |= (uint32_t)(ph_recurring_tasks[i].is_upgrade && interval == 0) << i;
+        int64_t interval = ph_recurring_task_interval_ms(schedule->options.admin, &ph_recurring_tasks[i]);
         if (interval > 0) {
             submit_if_due(schedule, &ph_recurring_tasks[i], rows, interval);
         }

@@ -68,6 +68,5 @@ int ph_op_denormalize(struct ph_operation *op)
                                      (json_int_t)counts.filled, "found", (json_int_t)counts.incomplete,
                                      "repaired", (json_int_t)counts.filled, "unreadable",
                                      (json_int_t)counts.unreadable, "resumed", counts.was_resumed ? 1 : 0));
-    json_object_set_new(op->result, "previews", json_integer((json_int_t)counts.previews));
     return result;
 }

@@ -2,8 +2,8 @@
 /*
  * The two layouts of the script store. scripts.c checks rights, names and limits, and calls one of them.
  */
-#ifndef PH_MAILBOX_SCRIPTS_PRIVATE_H
-#define PH_MAILBOX_SCRIPTS_PRIVATE_H
+#ifndef PH_MAILBOX_SCRIPT_LAYOUT_H
+#define PH_MAILBOX_SCRIPT_LAYOUT_H
 
 #include "base/array.h"
 #include "mailbox/user/scripts.h"
@@ -16,7 +16,7 @@ struct ph_script_catalog {
     PH_ARRAY(struct ph_script_info) scripts; /* sorted by name; read() leaves is_active unset */
     struct ph_bytes active;                  /* empty: none; it may name a script that no longer exists */
     struct ph_plan plan;
-    const struct ph_script_layout *layout; /* of this user; NULL until scripts.c has chosen it */
+    const struct ph_script_layout *layout;
 };
 
 struct ph_script_layout {
