@@ -14,7 +14,6 @@
 #include "account/address.h"
 #include "account/last_login.h"
 #include "base/mem.h"
-#include "db/sending.h"
 #include "store/account/dkim_key.h"
 #include "store/account/domain.h"
 #include "store/account/mapping.h"
@@ -164,9 +163,7 @@ int ph_domain_remove(struct ph_accounts *accounts, struct ph_bytes domain, struc
     if (result == PH_OK) {
         ph_plan_init(&plan, &arena);
         result = ph_store_mapping_remove_domain(accounts->db, &plan, domain, err);
-        if (ph_db_has_sending_tables(accounts->db)) {
-            ph_store_dkim_key_remove_domain(&plan, domain);
-        }
+        ph_store_dkim_key_remove_domain(&plan, domain);
         result = result == PH_OK ? ph_store_domain_remove(accounts->db, &plan, domain, err) : result;
         ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_DOMAIN_CHANGED, domain);
         result = result == PH_OK ? ph_db_apply(accounts->db, &plan, err) : result;

@@ -22,7 +22,6 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "db/cluster.h"
-#include "db/optional.h"
 #include "db/plan_notes.h"
 #include "db/plan_observer.h"
 #include "db/statement_ids.h"
@@ -207,7 +206,7 @@ static struct ph_bytes put_change(struct ph_change_feed *feed, const struct ph_a
                                      (unsigned long long)change->value_hash))};
     put(plan, is_announcement(change->state) ? PH_STAGE_END : PH_STAGE_CONTENT,
         day_id(time_us / SECONDS(DAY_SECONDS)), row, KEPT_SECONDS);
-    if (!ph_db_allows_deletions(feed->db)) {
+    if (ph_db_traits(feed->db)->is_shared) {
         put(plan, PH_STAGE_END, ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES("")), row,
             OLD_FEED_KEPT_SECONDS);
     }
@@ -367,7 +366,7 @@ static int read_from(struct ph_change_feed *feed, uint64_t from_us, struct ph_st
         const struct ph_uuid id = day_id(day);
         ph_array_push(&reads, read_of(PH_STMT_ACCOUNT_CHANGES, ph_uuid_value(&id), from, &rows->arena));
     }
-    if (!ph_db_allows_deletions(feed->db)) {
+    if (ph_db_traits(feed->db)->is_shared) {
         const struct ph_uuid id = ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES(""));
         ph_array_push(&reads, read_of(PH_STMT_ACCOUNT_CHANGES, ph_uuid_value(&id), from, &rows->arena));
     }
@@ -492,9 +491,10 @@ static void add_reads(const struct ph_change_feed *feed, const struct ph_account
     struct ph_bytes local = name;
     struct ph_bytes domain = PH_BYTES("");
     struct ph_db_read written[PH_FEED_WRITE_READS_MAX];
-    const size_t count = change->state == PH_ACCOUNT_WRITE
-                             ? ph_feed_write_reads(ph_feed_tables_of(feed->db), name, reads->arena, written)
-                             : 0;
+    const size_t count =
+        change->state == PH_ACCOUNT_WRITE
+            ? ph_feed_write_reads(!ph_db_traits(feed->db)->is_shared, name, reads->arena, written)
+            : 0;
     for (size_t i = 0; i < count; i++) {
         ph_array_push(&reads->list, written[i]);
     }
@@ -505,7 +505,7 @@ static void add_reads(const struct ph_change_feed *feed, const struct ph_account
     if (change->state == PH_ACCOUNT_USER_CHANGED || change->state == PH_ACCOUNT_END_SESSIONS) {
         add_read(reads, PH_STMT_USER_GET, ph_text(name), ph_null());
     }
-    if (change->state == PH_ACCOUNT_END_SESSIONS && ph_db_has_table(feed->db, "apppassword")) {
+    if (change->state == PH_ACCOUNT_END_SESSIONS) {
         add_read(reads, PH_STMT_APP_PASSWORD_LIST, ph_text(name), ph_null());
     }
     if (change->state == PH_ACCOUNT_USER_CHANGED || change->state == PH_ACCOUNT_MAPPINGS_CHANGED) {
@@ -572,7 +572,7 @@ static int repeat_removals(struct ph_change_feed *feed, const struct ph_state_ro
             if (time_of(key) < until_us &&
                 ph_account_state_row_parse(ph_bytes_from(key, TEXT_AT), &state, &description) &&
                 state == PH_ACCOUNT_WRITE) {
-                ph_feed_write_repeat(ph_feed_tables_of(feed->db), description, &plan);
+                ph_feed_write_repeat(description, &plan);
             }
         }
         PH_TRY(plan.count == 0 ? PH_OK : ph_db_apply(feed->db, &plan, err));
@@ -603,7 +603,8 @@ static int resume_position(struct ph_change_feed *feed, struct ph_arena *arena, 
 static int move_position(struct ph_change_feed *feed, uint64_t to_us, struct ph_arena *arena,
                          struct ph_error *err)
 {
-    const uint64_t kept_us = SECONDS(ph_db_allows_deletions(feed->db) ? KEPT_SECONDS : OLD_FEED_KEPT_SECONDS);
+    const uint64_t kept_us =
+        SECONDS(ph_db_traits(feed->db)->is_shared ? OLD_FEED_KEPT_SECONDS : KEPT_SECONDS);
     const bool has_gap = feed->position_us + kept_us < to_us + SECONDS(LATE_SECONDS);
     PH_TRY(has_gap ? feed->reader.reload(feed->reader.ctx, err) : PH_OK);
     if (to_us <= feed->position_us) {

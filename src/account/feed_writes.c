@@ -11,7 +11,6 @@
 #include "account/domain_settings.h"
 #include "db/account_index.h"
 #include "db/cluster.h"
-#include "db/optional.h"
 #include "db/statement_ids.h"
 
 enum {
@@ -111,19 +110,6 @@ static const struct write *parse(struct ph_bytes rest, struct ph_arena *arena,
     return rest.len == word.len ? write : NULL; /* a removal without one of its keys would remove too much */
 }
 
-struct ph_feed_tables ph_feed_tables_of(const struct ph_db *db)
-{
-    return (struct ph_feed_tables){.has_app_passwords = ph_db_has_table(db, "apppassword"),
-                                   .has_index = !ph_db_traits(db)->is_shared &&
-                                                ph_db_has_table(db, PH_DB_ACCOUNT_INDEX_TABLE)};
-}
-
-static bool lacks_table(struct ph_feed_tables tables, const struct write *write)
-{
-    return (write->stmt == PH_STMT_APP_PASSWORD_PUT || write->stmt == PH_STMT_APP_PASSWORD_DELETE) &&
-           !tables.has_app_passwords;
-}
-
 /* NAME is empty for the kinds that have none. */
 static struct ph_db_read read_index(const char *kind, struct ph_bytes scope, struct ph_bytes name,
                                     struct ph_arena *arena)
@@ -135,13 +121,13 @@ static struct ph_db_read read_index(const char *kind, struct ph_bytes scope, str
 }
 
 /* The announcement of a user or a mapping leads to its own row. */
-size_t ph_feed_write_reads(struct ph_feed_tables tables, struct ph_bytes description, struct ph_arena *arena,
+size_t ph_feed_write_reads(bool has_index, struct ph_bytes description, struct ph_arena *arena,
                            struct ph_db_read out_reads[PH_FEED_WRITE_READS_MAX])
 {
     struct ph_value *params = ph_arena_zalloc(arena, (PARAMS_MAX + 1) * sizeof *params);
     const struct write *write = parse(description, arena, params);
     const struct ph_bytes none = PH_BYTES("");
-    if (write == NULL || lacks_table(tables, write)) {
+    if (write == NULL) {
         return 0;
     }
     switch (write->stmt) {
@@ -155,19 +141,19 @@ size_t ph_feed_write_reads(struct ph_feed_tables tables, struct ph_bytes descrip
     case PH_STMT_ACCOUNT_MOVE_TOKEN:
         out_reads[0] = (struct ph_db_read){PH_STMT_ADMIN_TOKEN_GET, 1, params};
         out_reads[1] = read_index(PH_INDEX_TOKEN_OWNERS, ph_token_owner(params[1].bytes), none, arena);
-        return tables.has_index ? 2 : 1;
+        return has_index ? 2 : 1;
     case PH_STMT_ADMIN_TOKEN_PUT:
         out_reads[0] = (struct ph_db_read){PH_STMT_ADMIN_TOKEN_GET, 1, params};
         out_reads[1] = read_index(PH_INDEX_TOKEN_NAMES, params[1].bytes, none, arena);
         out_reads[2] = read_index(PH_INDEX_TOKEN_OWNERS, ph_token_owner(params[2].bytes), none, arena);
-        return tables.has_index ? 3 : 1;
+        return has_index ? 3 : 1;
     case PH_STMT_MAPPING_INSERT: {
         const struct ph_bytes mapping = params[0].bytes;
         const size_t colon = ph_bytes_find(mapping, ':');
         const struct ph_bytes target = ph_bytes_from(mapping, colon == mapping.len ? 0 : colon + 1);
         out_reads[0] = (struct ph_db_read){PH_STMT_MAPPING_SOURCES, 1, params};
         out_reads[1] = read_index(PH_INDEX_TARGETS, ph_domain_of(target), target, arena);
-        return tables.has_index ? 2 : 1;
+        return has_index ? 2 : 1;
     }
     case PH_STMT_ACL_PUT: out_reads[0] = (struct ph_db_read){PH_STMT_ACL_MAILBOXES, 1, &params[1]}; return 1;
     case PH_STMT_ANNOTATION_PUT:
@@ -182,11 +168,11 @@ size_t ph_feed_write_reads(struct ph_feed_tables tables, struct ph_bytes descrip
     }
 }
 
-void ph_feed_write_repeat(struct ph_feed_tables tables, struct ph_bytes description, struct ph_plan *plan)
+void ph_feed_write_repeat(struct ph_bytes description, struct ph_plan *plan)
 {
     struct ph_value params[PARAMS_MAX + 1];
     const struct write *write = parse(description, plan->arena, params);
-    if (write != NULL && write->repetition != NONE && !lacks_table(tables, write)) {
+    if (write != NULL && write->repetition != NONE) {
         (void)ph_plan_add_values(plan, PH_STAGE_TRUTH, (ph_stmt_id)write->repetition, 0, params,
                                  (unsigned)strlen(write->types) + 1);
     }

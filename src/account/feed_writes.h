@@ -16,20 +16,14 @@
 const char *ph_feed_write_describe(struct ph_db *db, const struct ph_plan_entry *entry, bool is_announced,
                                    struct ph_arena *arena);
 
-/* The optional tables that a keyspace has. */
-struct ph_feed_tables {
-    bool has_app_passwords;
-    bool has_index;
-};
-struct ph_feed_tables ph_feed_tables_of(const struct ph_db *db);
-
 /* The next two ignore a DESCRIPTION that they do not understand. */
 
 enum { PH_FEED_WRITE_READS_MAX = 3 };
-/* Sets the reads, in ARENA, that find what the write has changed. Returns how many. */
-size_t ph_feed_write_reads(struct ph_feed_tables tables, struct ph_bytes description, struct ph_arena *arena,
+/* Sets the reads, in ARENA, that find what the write has changed. Returns how many.
+ * HAS_INDEX: the keyspace maintains the account index (db/account_index.h). */
+size_t ph_feed_write_reads(bool has_index, struct ph_bytes description, struct ph_arena *arena,
                            struct ph_db_read out_reads[PH_FEED_WRITE_READS_MAX]);
 /* Adds a removal to PLAN with its original time, so that it leaves what was written later. Adds nothing for another write. */
-void ph_feed_write_repeat(struct ph_feed_tables tables, struct ph_bytes description, struct ph_plan *plan);
+void ph_feed_write_repeat(struct ph_bytes description, struct ph_plan *plan);
 
 #endif

@@ -18,7 +18,6 @@
 enum { PARAMS_MAX = 5 };
 
 static struct ph_store_fixture store;
-static const struct ph_feed_tables all_tables = {.has_app_passwords = true, .has_index = true};
 static const struct ph_uuid mailbox = {{1, 2, 3, 0, 0xFF}};
 
 static int set_up(void **state)
@@ -45,19 +44,19 @@ static const char *describe(ph_stmt_id stmt, const struct ph_value params[PARAMS
                                   is_announced, &store.arena);
 }
 
-static const struct ph_plan_entry *repeat(struct ph_feed_tables tables, const char *description)
+static const struct ph_plan_entry *repeat(const char *description)
 {
     struct ph_plan plan;
     ph_plan_init(&plan, &store.arena);
-    ph_feed_write_repeat(tables, ph_bytes_str(description), &plan);
+    ph_feed_write_repeat(ph_bytes_str(description), &plan);
     assert_true(plan.count <= 1);
     return plan.first;
 }
 
-static size_t count_reads(struct ph_feed_tables tables, const char *description)
+static size_t count_reads(bool has_index, const char *description)
 {
     struct ph_db_read reads[PH_FEED_WRITE_READS_MAX];
-    return ph_feed_write_reads(tables, ph_bytes_str(description), &store.arena, reads);
+    return ph_feed_write_reads(has_index, ph_bytes_str(description), &store.arena, reads);
 }
 
 static void assert_same_value(const struct ph_value *one, const struct ph_value *other)
@@ -107,8 +106,7 @@ static void a_removal_is_repeated_with_its_keys_and_an_earlier_time(void **state
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const uint64_t before_us = ph_db_message_time_us(store.db);
-        const struct ph_plan_entry *entry =
-            repeat(all_tables, describe(cases[i].stmt, cases[i].params, true));
+        const struct ph_plan_entry *entry = repeat(describe(cases[i].stmt, cases[i].params, true));
         const size_t count = strlen(cases[i].keys);
         assert_non_null(entry);
         assert_int_equal(entry->stmt, cases[i].repetition);
@@ -144,12 +142,12 @@ static void a_new_row_is_fetched_and_never_written(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const char *description = describe(cases[i].stmt, cases[i].params, false);
         struct ph_db_read reads[PH_FEED_WRITE_READS_MAX];
-        assert_int_equal(ph_feed_write_reads(all_tables, ph_bytes_str(description), &store.arena, reads),
+        assert_int_equal(ph_feed_write_reads(true, ph_bytes_str(description), &store.arena, reads),
                          1 + cases[i].index_reads);
         assert_int_equal(reads[0].stmt, cases[i].read);
         assert_same_value(&reads[0].params[0], &cases[i].params[cases[i].key]);
-        assert_int_equal(count_reads((struct ph_feed_tables){.has_app_passwords = true}, description), 1);
-        assert_null(repeat(all_tables, description));
+        assert_int_equal(count_reads(false, description), 1);
+        assert_null(repeat(description));
     }
 }
 
@@ -181,7 +179,7 @@ static void records_that_grant_access_are_fetched(void **state)
     unsigned at = 0;
     for (const struct ph_plan_entry *entry = plan.first; entry != NULL; entry = entry->next, at++) {
         const char *description = ph_feed_write_describe(store.db, entry, false, &store.arena);
-        assert_int_equal(description == NULL ? 0 : count_reads(all_tables, description), at < named);
+        assert_int_equal(description == NULL ? 0 : count_reads(true, description), at < named);
     }
 }
 
@@ -189,16 +187,12 @@ static void a_stored_description_keeps_its_meaning(void **state)
 {
     (void)state;
     const char *description = "-app-password 1800000000000000 616e6e 70686f6e65";
-    const struct ph_plan_entry *entry = repeat(all_tables, description);
+    const struct ph_plan_entry *entry = repeat(description);
     assert_non_null(entry);
     assert_true(ph_bytes_eq(entry->params[0].bytes, PH_BYTES("ann")));
     assert_true(ph_bytes_eq(entry->params[1].bytes, PH_BYTES("phone")));
     assert_int_equal(entry->params[2].i64, 1800000000000000);
-    assert_int_equal(count_reads(all_tables, description), 1);
-
-    const struct ph_feed_tables no_table = {.has_index = true};
-    assert_null(repeat(no_table, description));
-    assert_int_equal(count_reads(no_table, description), 0);
+    assert_int_equal(count_reads(true, description), 1);
 }
 
 static void a_malformed_description_is_ignored(void **state)
@@ -223,7 +217,7 @@ static void a_malformed_description_is_ignored(void **state)
         "-user 1 616e6e 616e6e",
     };
     for (size_t i = 0; i < sizeof descriptions / sizeof descriptions[0]; i++) {
-        if (repeat(all_tables, descriptions[i]) != NULL || count_reads(all_tables, descriptions[i]) != 0) {
+        if (repeat(descriptions[i]) != NULL || count_reads(true, descriptions[i]) != 0) {
             fail_msg("\"%s\" was accepted", descriptions[i]);
         }
     }

@@ -6,7 +6,6 @@
 #include "account/identity.h"
 #include "account/records.h"
 #include "base/local.h"
-#include "db/optional.h"
 #include "store/task_progress.h"
 
 static struct ph_subject parse_note(struct ph_bytes text)
@@ -133,7 +132,7 @@ static int fill_all(struct ph_accounts *accounts, const atomic_bool *stop, struc
 /* A keyspace that has locked out release 0.2.0 gets no more notes without index rows, so it needs only one fill. */
 int ph_subject_index_fill(struct ph_accounts *accounts, const atomic_bool *stop, struct ph_error *err)
 {
-    if (!ph_db_allows_deletions(accounts->db)) {
+    if (ph_db_traits(accounts->db)->is_local || ph_db_traits(accounts->db)->is_shared) {
         return fill_all(accounts, stop, err);
     }
     const struct ph_bytes name = PH_BYTES("oidc-index");

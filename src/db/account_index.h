@@ -7,8 +7,8 @@
  * An entry is written before its row and removed after it. An interrupted write can therefore leave an entry without a row, which
  * readers skip, but no row without an entry.
  *
- * Release 0.2.0 and Apache James do not write it. It is used only while it has the entry PH_INDEX_COMPLETE, which a new keyspace
- * gets at once, and an older one when `schema finalize` has filled it.
+ * Apache James does not write it. It is used only while it has the entry PH_INDEX_COMPLETE, which a new keyspace gets at once, and one
+ * that already has accounts when `schema upgrade` has filled it.
  */
 #ifndef PH_DB_ACCOUNT_INDEX_H
 #define PH_DB_ACCOUNT_INDEX_H
@@ -27,7 +27,7 @@
 
 /* Takes the place of a token's scopes, followed by the name of its user. */
 #define PH_TOKEN_OF_USER "user:"
-/* Follows the scopes, and precedes the domains. An earlier release takes it for an unknown scope, and refuses the token. */
+/* Follows the scopes, and precedes the domains. */
 #define PH_TOKEN_IN_DOMAINS " domains: "
 
 /* Returns the part of a token's stored SCOPES that says whom it belongs to: PH_TOKEN_OF_USER and the user, PH_TOKEN_IN_DOMAINS and

@@ -85,27 +85,23 @@ struct ph_stmt_counters {
     atomic_uint_fast64_t rounds;
 };
 
-enum { PH_LIST_PLACES = 16384, PH_DB_OPTIONAL_TABLES_MAX = 32 };
+enum { PH_LIST_PLACES = 16384 };
 
 struct ph_db {
     const struct ph_db_engine *engine;
     const struct ph_clock *clock;
-    struct ph_evidence *evidence;                                    /* evidence.h */
-    struct ph_reserve *reserve;                                      /* reserve.h; NULL: none */
-    const struct ph_cipher *cipher;                                  /* encryption.h */
-    _Atomic(struct ph_date_guard *) date_guard;                      /* trusted_date.h; NULL: not loaded */
-    unsigned request_timeout_ms;                                     /* cluster.h */
-    bool lacks_sending_tables;                                       /* sending.h */
-    unsigned james_tables;                                           /* james_tables.h */
-    uint64_t james_increment;                                        /* james_tables.h */
-    bool has_slash_separator;                                        /* separator.h */
-    _Atomic(const char *) missing_tables[PH_DB_OPTIONAL_TABLES_MAX]; /* optional.h; NULL: added since */
-    unsigned missing_table_count;
-    atomic_uint_fast64_t finalized_us;
-    atomic_bool is_derived_idle; /* optional.h, as the next two */
+    struct ph_evidence *evidence;               /* evidence.h */
+    struct ph_reserve *reserve;                 /* reserve.h; NULL: none */
+    const struct ph_cipher *cipher;             /* encryption.h */
+    _Atomic(struct ph_date_guard *) date_guard; /* trusted_date.h; NULL: not loaded */
+    unsigned request_timeout_ms;                /* cluster.h */
+    unsigned james_tables;                      /* james_tables.h */
+    uint64_t james_increment;                   /* james_tables.h */
+    bool has_slash_separator;                   /* separator.h */
+    atomic_uint_fast64_t derived_since_us;      /* derived.h, as the next three */
+    atomic_bool is_derived_idle;
     atomic_bool is_derived_incomplete;
     atomic_bool wants_derived;
-    atomic_bool allows_deletions;                      /* optional.h */
     void (*observer)(struct ph_plan *plan, void *ctx); /* plan_observer.h */
     void *_Atomic observer_ctx;                        /* NULL: there is none */
     atomic_uint_fast64_t rounds;

@@ -10,14 +10,13 @@
 #include "db/ahead.h"
 #include "db/cluster.h"
 #include "db/db-private.h"
+#include "db/derived.h"
 #include "db/encrypted_values.h"
 #include "db/encryption.h"
 #include "db/evidence.h"
 #include "db/james_tables.h"
-#include "db/optional.h"
 #include "db/plan_observer.h"
 #include "db/restored.h"
-#include "db/sending.h"
 #include "db/separator.h"
 #include "db/write_guard.h"
 #include "net/pool.h"
@@ -92,20 +91,9 @@ bool ph_db_has_james_tables(const struct ph_db *db, unsigned groups)
     return (db->james_tables & groups) != 0;
 }
 
-bool ph_db_has_table(const struct ph_db *db, const char *table)
+uint64_t ph_db_derived_since_us(const struct ph_db *db)
 {
-    for (unsigned i = 0; i < db->missing_table_count; i++) {
-        const char *missing = atomic_load(&db->missing_tables[i]);
-        if (missing != NULL && ph_bytes_ieq(ph_bytes_str(missing), ph_bytes_str(table))) {
-            return false;
-        }
-    }
-    return true;
-}
-
-uint64_t ph_db_finalized_us(const struct ph_db *db)
-{
-    return db->engine->traits.is_local ? PH_DB_FINALIZED_AT_CREATION : atomic_load(&db->finalized_us);
+    return db->engine->traits.is_local ? PH_DB_DERIVED_SINCE_CREATION : atomic_load(&db->derived_since_us);
 }
 
 void ph_db_want_derived(struct ph_db *db)
@@ -120,22 +108,7 @@ bool ph_db_is_derived_idle(const struct ph_db *db)
 
 bool ph_db_trusts_derived(const struct ph_db *db)
 {
-    return ph_db_finalized_us(db) != 0 && !atomic_load(&db->is_derived_incomplete);
-}
-
-bool ph_db_allows_deletions(const struct ph_db *db)
-{
-    return atomic_load(&db->allows_deletions);
-}
-
-void ph_db_set_finalized(struct ph_db *db, uint64_t finalized_us)
-{
-    atomic_store(&db->finalized_us, finalized_us);
-}
-
-bool ph_db_has_sending_tables(const struct ph_db *db)
-{
-    return !db->lacks_sending_tables;
+    return ph_db_derived_since_us(db) != 0 && !atomic_load(&db->is_derived_incomplete);
 }
 
 uint64_t ph_db_rounds(const struct ph_db *db)

@@ -21,6 +21,8 @@ struct ph_mailbox_caps {
     bool lists_before_arrival;
     /* Other software expunges messages without a MODSEQ or a log entry. */
     bool has_unlogged_expunges;
+    /* Other software changes mailboxes. It sends no notifications, and does not retire the ids of deleted mailboxes. */
+    bool has_foreign_writers;
     /* Maildrops and leader leases need a lock row that other nodes can see (mailbox/node_lock.h). */
     bool needs_node_locks;
     /* The index of mailboxes by name can be wrong, so listings check it (mailbox/tree/catalog.h). */

@@ -52,6 +52,7 @@ static const struct ph_mailbox_backend *choose_backend(const struct ph_mailboxes
 static void share_with_james(struct ph_mailbox_caps *caps)
 {
     caps->has_unlogged_expunges = true;
+    caps->has_foreign_writers = true;
     caps->has_expunge_log = false;
     caps->has_partial_rows = true;
     caps->acl_is_read_only = true;

@@ -81,8 +81,7 @@ struct ph_journal {
 /* ph_queue_open chooses one of these. OPTIONS stays valid until the journal is closed. */
 int ph_sqlite_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,
                            struct ph_journal **out_journal, struct ph_error *err) PH_MUST_USE;
-int ph_cassandra_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,
-                              struct ph_journal **out_journal, struct ph_error *err) PH_MUST_USE;
+struct ph_journal *ph_cassandra_journal_new(struct ph_queue *queue, const struct ph_queue_options *options);
 
 /* ---- What a journal calls ---- */
 

@@ -34,7 +34,8 @@ static int open_journal(struct ph_queue *queue, struct ph_error *err)
     if (ph_db_traits(queue->options.db)->is_local) {
         return ph_sqlite_journal_open(queue, &queue->options, &queue->journal, err);
     }
-    return ph_cassandra_journal_open(queue, &queue->options, &queue->journal, err);
+    queue->journal = ph_cassandra_journal_new(queue, &queue->options);
+    return PH_OK;
 }
 
 int ph_queue_open(const struct ph_queue_options *options, struct ph_queue **out_queue, struct ph_error *err)

@@ -5,7 +5,6 @@
 
 #include "base/local.h"
 #include "base/mem.h"
-#include "db/optional.h"
 #include "db/statement_ids.h"
 #include "db/trusted_date.h"
 
@@ -20,11 +19,6 @@ enum {
 static int64_t bucket_of(uint64_t unix_us)
 {
     return (int64_t)(unix_us / 1000000 / BUCKET_SECONDS);
-}
-
-bool ph_store_audit_exists(const struct ph_db *db)
-{
-    return ph_db_has_table(db, "auditlog") && ph_db_has_table(db, "auditbuckets");
 }
 
 void ph_store_audit_add(struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes record,

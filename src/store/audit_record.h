@@ -13,9 +13,6 @@
 
 #include "db/db.h"
 
-/* Reports whether the tables existed when DB was opened. */
-bool ph_store_audit_exists(const struct ph_db *db);
-
 /* Stores RECORD for DAYS days, replacing an earlier one with the same ID. */
 int ph_store_audit_put(struct ph_db *db, const struct ph_uuid *id, const char *record, unsigned days,
                        struct ph_error *err) PH_MUST_USE;

@@ -7,7 +7,6 @@
 #include "base/array.h"
 #include "base/json.h"
 #include "base/local.h"
-#include "db/sending.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/acl/shares.h"
@@ -388,9 +387,7 @@ static int remove_devices(struct ph_kind_run *run)
 
 static int remove_submissions(struct ph_kind_run *run)
 {
-    if (ph_db_has_sending_tables(run->admin->db)) {
-        ph_store_submission_remove_user(&run->plan, run->user);
-    }
+    ph_store_submission_remove_user(&run->plan, run->user);
     return PH_OK;
 }
 
@@ -412,9 +409,6 @@ static int move_submissions(struct ph_kind_run *run)
 {
     enum { EVENTS_PER_PLAN = 16 };
     struct ph_db *db = run->admin->db;
-    if (!ph_db_has_sending_tables(db)) {
-        return PH_OK;
-    }
     const struct ph_uuid oldest = ph_uuid_first_of_us(ph_real_us(run->admin->clock) -
                                                       (UINT64_C(86400000000) * PH_SUBMISSION_KEPT_DAYS));
     struct events events = {.arena = run->arena};

@@ -11,7 +11,6 @@
 #include "auth/password/user_import.h"
 #include "base/array.h"
 #include "base/local.h"
-#include "db/optional.h"
 #include "mailbox/user/move.h"
 
 /* ---- A name that two people were given ---- */
@@ -130,7 +129,7 @@ static int complete_claimed(const struct ph_account_job *job, struct ph_bytes cl
     } else if (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, job->user, job->arena, &to) &&
                ph_bytes_eq(to, claimed_to) &&
                (ph_account_state_get(states, PH_ACCOUNT_MOVING_ALIAS, job->user, job->arena, &alias) ||
-                ph_db_allows_deletions(job->admin->db))) {
+                !ph_db_traits(job->admin->db)->is_local)) {
         PH_TRY(ph_user_rename(job->admin, job->user, to, !ph_bytes_eq(alias, PH_BYTES("no")), job->err));
     } else {
         return PH_OK;

@@ -212,8 +212,8 @@ static bool is_repeated(const struct ph_admin *admin, const struct ph_admin_requ
 static void store(const struct ph_admin *admin, struct ph_audit_entry *entry)
 {
     /* After a timeout, a second attempt would only delay the answer again. */
-    if (admin->audit->options.days == 0 || !ph_store_audit_exists(admin->db) ||
-        entry->failure.code == PH_EUNAVAILABLE || entry->failure.code == PH_EUNKNOWN_OUTCOME) {
+    if (admin->audit->options.days == 0 || entry->failure.code == PH_EUNAVAILABLE ||
+        entry->failure.code == PH_EUNKNOWN_OUTCOME) {
         return;
     }
     PH_LOCAL_HEAP char *text = json_dumps(entry->record, JSON_COMPACT);

@@ -52,7 +52,7 @@ ph_operation_run ph_op_certificate_list, ph_op_certificate_renew, ph_op_certific
 ph_operation_run ph_op_dkim_generate, ph_op_dkim_import, ph_op_dkim_activate, ph_op_dkim_remove,
     ph_op_dkim_list, ph_op_domain_describe;
 /* Stops signing for a domain that was removed. */
-void ph_op_dkim_forget_domain(struct ph_operation *op, struct ph_bytes domain);
+void ph_op_dkim_forget_domain(struct ph_operation *op);
 /* Reads the argument "domain" in canonical form. PH_ENOTFOUND: it is not a local domain. */
 int ph_op_domain(struct ph_operation *op, struct ph_bytes *out_domain) PH_MUST_USE;
 /* reports.c */

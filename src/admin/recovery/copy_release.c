@@ -8,7 +8,6 @@
 #include "admin/recovery/recovery.h"
 #include "base/array.h"
 #include "base/local.h"
-#include "db/optional.h"
 #include "mailbox/user/move.h"
 #include "migrate/store/settle.h"
 #include "store/account/app_password.h"
@@ -88,7 +87,7 @@ static int list_names(struct settling *s)
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
         ph_account_state_each(s->states, states[i], PH_BYTES(""), add_name, &s->names);
     }
-    if (result == PH_OK && ph_db_has_table(s->admin->db, "appPassword")) {
+    if (result == PH_OK) {
         result = ph_store_app_password_list(s->admin->db, PH_BYTES(""), note_app_password, s, s->err);
     }
     return result == PH_OK && s->plan.count > 0 ? ph_db_apply(s->admin->db, &s->plan, s->err) : result;

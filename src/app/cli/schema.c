@@ -137,7 +137,6 @@ static int work(const struct ph_cli_call *call, const struct ph_config *config, 
         .is_dry_run = ph_cli_has(call, PH_CLI_DRY_RUN),
         .is_forced = ph_cli_has(call, PH_CLI_FORCE),
         .replication = replication,
-        .each_optional = print_finding,
         .advise = print_advice,
     };
     char *text = call->values[PH_CLI_REPLICATION] == NULL ? NULL : strdup(call->values[PH_CLI_REPLICATION]);

@@ -25,7 +25,7 @@
 #include "base/path_error.h"
 #include "base/periodic.h"
 #include "base/problems.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "db/trusted_date.h"
 #include "delivery/filing/script_threads.h"
 #include "delivery/statistics.h"

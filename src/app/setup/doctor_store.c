@@ -27,14 +27,6 @@ static void take_finding(const char *text, const char *statement, void *ctx)
                     "%s", text);
 }
 
-static void take_optional(const char *text, const char *statement, void *ctx)
-{
-    ph_doctor_wrong(ctx, "The server starts, but features that need this table are off or slow.",
-                    statement == NULL ? "no command can fix this; see docs/cluster/tables.md"
-                                      : "run posthouse schema upgrade",
-                    "%s", text);
-}
-
 static void take_advice(const char *text, void *ctx)
 {
     ph_doctor_note(ctx, "%s", text);
@@ -60,7 +52,6 @@ void ph_doctor_schema(struct ph_doctor *doctor)
     const struct ph_app_schema_request request = {
         .work = PH_APP_SCHEMA_CHECK,
         .keyspace = ph_app_cassandra_keyspace(doctor->config),
-        .each_optional = take_optional,
         .advise = take_advice,
     };
     struct ph_error err = {0};

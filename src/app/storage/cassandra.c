@@ -15,10 +15,10 @@
 #include "db/cassandra/agreement.h"
 #include "db/cassandra/cassandra.h"
 #include "db/cassandra/derived.h"
-#include "db/cassandra/finalize.h"
 #include "db/cassandra/presence.h"
 #include "db/cassandra/replication.h"
 #include "db/cassandra/restored_tables.h"
+#include "db/format.h"
 #include "store/account/account_index.h"
 
 enum { PASSWORD_MAX = 1024, NODES_MAX = 256, SCHEMA_CHANGE_MS = 120000 };
@@ -258,6 +258,14 @@ static int fill_account_index(const struct ph_config *config, const struct ph_ca
                : ph_fail(err, result, "cannot fill the account index, so repeat the command: %s", err->text);
 }
 
+static int complete_account_index(struct ph_cql_session *session, const struct ph_config *config,
+                                  const struct ph_cassandra_keyspace *keyspace, struct ph_error *err)
+{
+    bool is_complete = keyspace->is_shared;
+    PH_TRY(is_complete ? PH_OK : ph_cassandra_has_account_index(session, keyspace->name, &is_complete, err));
+    return is_complete ? PH_OK : fill_account_index(config, keyspace, err);
+}
+
 static int take_up(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                    void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
                    struct ph_error *err)
@@ -272,22 +280,6 @@ static int take_up(struct ph_cql_session *session, const struct ph_cassandra_key
                                                             : "raised the UID and MODSEQ counters of %s",
                  PH_PLURAL(mailboxes, "mailbox"));
         each(text, NULL, ctx);
-    }
-    return result;
-}
-
-static int finalize(struct ph_cql_session *session, const struct ph_config *config,
-                    const struct ph_cassandra_keyspace *keyspace,
-                    void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
-                    struct ph_error *err)
-{
-    bool was_finalized;
-    int result = ph_cassandra_finalize(session, keyspace, &was_finalized, err);
-    result = result == PH_OK ? fill_account_index(config, keyspace, err) : result;
-    if (result == PH_OK) {
-        each(was_finalized ? "the keyspace is already finalized"
-                           : "the keyspace is finalized: 0.2.0 and earlier releases can no longer open it",
-             NULL, ctx);
     }
     return result;
 }
@@ -321,21 +313,10 @@ static int verify(struct ph_cql_session *session, const struct ph_app_schema_req
         return result;
     }
     bool has_index = false;
-    if (keyspace.finalized_us == 0) {
-        request->advise("the keyspace is not finalized, so large accounts are slow: after `posthouse schema "
-                        "upgrade`, when no server runs 0.2.0 or earlier, run `posthouse schema finalize`",
-                        ctx);
-    } else if (!keyspace.allows_deletions) {
+    PH_TRY(ph_cassandra_has_account_index(session, keyspace.name, &has_index, err));
+    if (!has_index) {
         request->advise(
-            "the keyspace is not finalized for this release, so large deletions are slow and commands read all accounts: "
-            "after `posthouse schema upgrade`, when no server runs 0.2.0 or earlier, run `posthouse schema finalize`",
-            ctx);
-    } else if (ph_cassandra_has_account_index(session, keyspace.name, &has_index, &(struct ph_error){0}) ==
-                   PH_OK &&
-               !has_index) {
-        request->advise(
-            "the account index is incomplete, so commands read all accounts: run `posthouse schema finalize`",
-            ctx);
+            "the account index is incomplete, so commands read all accounts: " PH_DB_UPGRADE_ADVICE, ctx);
     }
     return PH_OK;
 }
@@ -410,9 +391,7 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
                 ctx);
         }
         break;
-    case PH_APP_SCHEMA_FINALIZE:
-        result = finalize(session, config, &request->keyspace, each, ctx, err);
-        break;
+    case PH_APP_SCHEMA_FINALIZE: break;
     case PH_APP_SCHEMA_STOP_DERIVED:
         result = ph_cassandra_derived_stop(session, &request->keyspace, err);
         if (result == PH_OK) {
@@ -422,17 +401,14 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
         }
         break;
     }
-    size_t reported = 0;
     for (size_t i = 0; i < findings.count; i++) {
-        if (request->work != PH_APP_SCHEMA_CHECK ||
-            ph_schema_finding_matters(&findings.list[i], &request->keyspace)) {
-            each(findings.list[i].text, findings.list[i].statement, ctx);
-            reported++;
-        } else if (findings.list[i].optional_table != NULL && request->each_optional != NULL) {
-            request->each_optional(findings.list[i].text, findings.list[i].statement, ctx);
-        }
+        each(findings.list[i].text, findings.list[i].statement, ctx);
     }
-    if (result == PH_OK && request->work == PH_APP_SCHEMA_CHECK && reported == 0) {
+    if (result == PH_OK && (request->work == PH_APP_SCHEMA_CREATE ||
+                            (request->work == PH_APP_SCHEMA_UPGRADE && !request->is_change))) {
+        result = complete_account_index(session, config, &request->keyspace, err);
+    }
+    if (result == PH_OK && request->work == PH_APP_SCHEMA_CHECK && findings.count == 0) {
         result = verify(session, request, ctx, err);
     }
     ph_cassandra_report_waits(NULL, NULL);

@@ -48,9 +48,7 @@ struct ph_app_schema_request {
     bool is_forced;  /* `restored` accepts empty tables */
     const struct ph_replication *replication;
     size_t replication_count;
-    /* For a CHECK, with the context of EACH; NULL: not wanted. Neither keeps a server from starting. */
-    void (*each_optional)(const char *text, const char *statement, void *ctx); /* a missing optional table */
-    void (*advise)(const char *text, void *ctx);                               /* `schema finalize` is due */
+    void (*advise)(const char *text, void *ctx); /* with the context of EACH; NULL: not wanted */
 };
 
 /* Calls EACH for everything that is missing (CHECK) or was (else); STATEMENT is NULL where none adds it. */
@@ -139,7 +137,7 @@ static inline struct ph_cassandra_keyspace ph_app_cassandra_keyspace(const struc
         .name = section->keyspace,
         .profile = ph_app_cassandra_profile_of(section->profile),
         .is_shared = section->shared_with_james,
-        .is_sending = config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF,
+        .is_upgrading = config->is_upgrading,
         .has_slash_separator = config->root->mailboxes.separator == PH_CONFIG_SEPARATOR_SLASH,
         .derived = {.is_on_demand = !ph_app_serves_jmap(config->root)},
     };

@@ -35,7 +35,6 @@
 #include "blob/spool_pool.h"
 #include "db/encryption.h"
 #include "db/format.h"
-#include "db/optional.h"
 #include "db/separator.h"
 #include "db/sqlite/sqlite.h"
 #include "db/statement_ids.h"
@@ -441,9 +440,8 @@ static int open_queue(struct ph_layers *layers, struct ph_error *err)
     };
     struct ph_error reason = {0};
     int result = ph_queue_open(&options, &layers->queue, &reason);
-    return result == PH_OK || (result == PH_ENOTFOUND && !options.is_sending)
-               ? PH_OK
-               : ph_fail(err, result, "cannot open the outbound queue: %.200s", reason.text);
+    return result == PH_OK ? PH_OK
+                           : ph_fail(err, result, "cannot open the outbound queue: %.200s", reason.text);
 }
 
 static bool offers_only_pop3(const struct ph_config_root *root)
@@ -551,8 +549,8 @@ static int open_all(struct ph_layers *layers, struct ph_error *err)
     layers->audit = ph_audit_new(&(struct ph_audit_options){
         .ids = &layers->ids, .hostname = config->root->hostname, .days = config->root->audit.days});
     int result = open_database(layers, err);
-    /* All servers must give a message the same thread, so none may be of 0.2.0. */
-    if (result == PH_OK && (ph_db_traits(layers->db)->is_local || ph_db_allows_deletions(layers->db))) {
+    /* James does not mark its ids, and the messages of a thread must follow one rule. */
+    if (result == PH_OK && !ph_db_traits(layers->db)->is_shared) {
         ph_uuid_gen_mark(&layers->ids);
     }
     if (result == PH_OK) {

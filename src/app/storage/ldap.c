@@ -4,7 +4,6 @@
 #include "admin/account/account_data.h"
 #include "admin/account/user_rename.h"
 #include "base/local.h"
-#include "db/optional.h"
 #include "mailbox/user/quota.h"
 
 struct defaults {
@@ -130,10 +129,6 @@ int ph_app_ldap_open(struct ph_layers *layers, struct ph_error *err)
     options.log = layers->log;
     if (options.urls.count == 0) {
         return PH_OK;
-    }
-    if (!ph_db_has_table(layers->db, "directorylink")) {
-        return ph_fail(err, PH_EINVALID,
-                       "ldap.urls needs the table directorylink: run posthouse schema upgrade");
     }
     return ph_directory_open(layers->accounts, &options, &hooks, err);
 }

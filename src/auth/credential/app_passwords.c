@@ -10,7 +10,6 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/utf8.h"
-#include "db/optional.h"
 
 enum { CHARACTERS = 24, GROUP = 4, SHOWN_MAX = 60 };
 static const char ALPHABET[] = "abcdefghijkmnpqrstuvwxyz23456789"; /* without l, o, 0 and 1 */
@@ -48,9 +47,7 @@ bool ph_app_password_hash(struct ph_bytes text, uint8_t out_hash[PH_APP_PASSWORD
 int ph_app_password_list(struct ph_db *db, struct ph_bytes user, ph_app_password_each *each, void *ctx,
                          struct ph_error *err)
 {
-    /* The table is asked even if it was missing at the start, because `schema upgrade` needs no restart. */
-    int result = user.len == 0 ? PH_OK : ph_store_app_password_list(db, user, each, ctx, err);
-    return result == PH_EINVALID && !ph_db_has_table(db, "appPassword") ? PH_OK : result;
+    return user.len == 0 ? PH_OK : ph_store_app_password_list(db, user, each, ctx, err);
 }
 
 /* ---- Creating and revoking ---- */
@@ -214,9 +211,7 @@ static int move_row(const struct ph_app_password_row *row, void *ctx)
 
 static int move_all(struct ph_db *db, struct ph_bytes user, struct move *move, struct ph_error *err)
 {
-    const int result =
-        user.len == 0 ? PH_OK : ph_store_app_password_list_with_remains(db, user, move_row, move, err);
-    return result == PH_EINVALID && !ph_db_has_table(db, "appPassword") ? PH_OK : result;
+    return user.len == 0 ? PH_OK : ph_store_app_password_list_with_remains(db, user, move_row, move, err);
 }
 
 int ph_app_password_forget_user(struct ph_db *db, struct ph_bytes user, struct ph_plan *plan,

@@ -10,7 +10,6 @@
 #include "blob/s3/store-private.h"
 #include "blob/sharing.h"
 #include "db/encryption.h"
-#include "db/optional.h"
 
 const char *ph_s3_key(const struct ph_blob_id *id, char space[PH_BLOB_ID_TEXT_MAX + 1])
 {
@@ -90,11 +89,9 @@ static int put_item(struct ph_s3_store *store, struct ph_blob_item *item, struct
     return store->layout->put(store, item, key, err);
 }
 
-/* Release 65c5c32 cannot read a joined message, and may share the keyspace until that is finalized. */
 static bool can_join(const struct ph_s3_store *store, const struct ph_blob_item *items, unsigned count)
 {
-    return store->layout->joins_small_messages && ph_db_finalized_us(store->db) != 0 &&
-           ph_blob_is_small_message(items, count, PH_FRAME_BYTES);
+    return store->layout->joins_small_messages && ph_blob_is_small_message(items, count, PH_FRAME_BYTES);
 }
 
 /* Puts header and body as one object, whose id then names both. */

@@ -2,10 +2,10 @@
 /*
  * Writes the change log and the email index only in a keyspace where something reads them (docs/adr/0018-change-log.md).
  *
- * A keyspace that is created or finalized without a JMAP listener is idle: plans leave those statements out. The first process that
- * needs the tables records that in `settings`. Every process polls for it, starts to write, and says so in its presence row when its
- * last plan without them has ended. Once all have, the setting "finalized" is written, and readers trust the tables.
- * A process whose last poll is too old writes them, which is always safe. So does an older release: it sees no "finalized".
+ * A keyspace that is created without a JMAP listener is idle: plans leave those statements out. The first process that needs the tables
+ * records that in `settings`. Every process polls for it, starts to write, and says so in its presence row when its last plan without
+ * them has ended. Once all have, the setting PH_CASSANDRA_DERIVED_COMPLETE is written, and readers trust the tables.
+ * A process whose last poll is too old writes them, which is always safe.
  */
 #ifndef PH_DB_CASSANDRA_DERIVED_H
 #define PH_DB_CASSANDRA_DERIVED_H
@@ -13,6 +13,7 @@
 #include <stdatomic.h>
 
 #include "base/log.h"
+#include "base/periodic.h"
 #include "db/cassandra/keyspace.h"
 
 struct ph_cassandra;
@@ -21,6 +22,7 @@ struct ph_cassandra_derived {
     atomic_uint_fast64_t idle_until_us; /* monotonic; 0: the tables are written */
     atomic_uint idle_plans;             /* in flight */
     unsigned unanimous_polls;           /* in a row, in which every process wrote the tables */
+    struct ph_periodic *watch;          /* NULL: the tables were complete at the start */
 };
 
 /* Reports whether TEXT is a statement on one of these tables. */
@@ -33,11 +35,9 @@ void ph_cassandra_derived_note(struct ph_cassandra *engine, const struct ph_cass
 /* Reports whether a plan that begins now leaves the tables out. If so, ph_cassandra_derived_end_plan is owed. Any thread. */
 bool ph_cassandra_derived_begin_plan(struct ph_cassandra_derived *derived);
 void ph_cassandra_derived_end_plan(struct ph_cassandra_derived *derived);
-/* Reports whether this process writes the tables with every plan, including those in flight. */
-bool ph_cassandra_derived_is_written(struct ph_cassandra_derived *derived);
 
-/* Does this process's part in turning the tables on. Call it every few seconds, from one thread. Blocks. */
-void ph_cassandra_derived_poll(struct ph_cassandra *engine, const struct ph_cassandra_derived_state *state);
+/* Starts the job that does this process's part in turning the tables on. It ends when they are complete. */
+int ph_cassandra_derived_watch(struct ph_cassandra *engine, struct ph_error *err) PH_MUST_USE;
 
 /* Empties the tables and makes the keyspace idle. PH_EBUSY: a process has it open. Blocks. */
 int ph_cassandra_derived_stop(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,

@@ -215,7 +215,6 @@ struct ph_cassandra {
     struct ph_replication_watch replication;
     struct ph_cassandra_derived derived;
     struct ph_cassandra_removals *removals;
-    struct ph_cassandra_upgrade_watch *upgrade_watch;
     pthread_mutex_t lock; /* of plans */
     struct ph_cond is_idle;
     unsigned plans; /* under way */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "db/cassandra/holds.h"
 
-#include "base/local.h"
 #include "db/cassandra/engine.h"
 #include "net/pool.h"
 

@@ -10,7 +10,6 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
 #include "db/cassandra/cassandra.h"
 
 enum { STATEMENT_BYTES = 256, PROPOSAL_SECONDS = 3600 };
@@ -48,11 +47,10 @@ static int put_first(struct ph_cql_session *session, const char *keyspace, struc
 {
     char text[STATEMENT_BYTES];
     struct ph_cql_result *done = NULL;
-    const uint64_t timestamp = (UINT64_C(1) << 44) - ph_real_us(&ph_clock_system) / 1000;
     (void)snprintf(text, sizeof text,
                    "INSERT INTO %s.settings (name, value) VALUES ('" PH_DB_KEY_SETTING
                    "', ?) USING TIMESTAMP %llu",
-                   keyspace, (unsigned long long)timestamp);
+                   keyspace, (unsigned long long)ph_cassandra_first_timestamp());
     const int result = run(session, text, &row, 1, &done, err);
     if (result == PH_OK) {
         ph_cql_result_free(done);

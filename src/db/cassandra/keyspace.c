@@ -15,10 +15,14 @@
 #include "db/cassandra/cql.h"
 #include "db/cassandra/key_row.h"
 #include "db/cassandra/replication.h"
-#include "db/optional.h"
+#include "db/derived.h"
+#include "db/format.h"
 #include "db/separator.h"
 
-enum { WHAT_BYTES_MIN = 40, WHAT_BYTES_MAX = 100 };
+enum { WHAT_BYTES_MIN = 40, WHAT_BYTES_MAX = 100, PROFILE_BYTES = 64 };
+
+#define FORMAT_PREFIX "format-"
+#define ENCRYPTED "encrypted"
 
 int ph_cassandra_fail(struct ph_error *err, enum ph_cql_status status, bool is_write, const char *what,
                       const char *text)
@@ -127,44 +131,39 @@ static struct ph_bytes value_in(const struct ph_cql_result *settings, size_t row
     return ph_cql_result_cell(settings, row, 1, &ptr, &len) ? ph_bytes_of(ptr, len) : PH_BYTES("");
 }
 
-static struct ph_bytes suffix_of(struct ph_bytes profile)
+struct ph_cassandra_profile_text ph_cassandra_profile_parse(struct ph_bytes value)
 {
-    return ph_bytes_from(profile, ph_bytes_find(profile, '/'));
-}
-
-static struct ph_bytes without_deletions_suffix(struct ph_bytes value)
-{
-    const struct ph_bytes suffix = PH_BYTES(PH_CASSANDRA_DELETIONS_SUFFIX);
-    return value.len > suffix.len && ph_bytes_eq(ph_bytes_from(value, value.len - suffix.len), suffix)
-               ? ph_bytes_first(value, value.len - suffix.len)
-               : value;
-}
-
-struct ph_bytes ph_cassandra_profile_in(struct ph_bytes value)
-{
-    value = without_deletions_suffix(value);
-    const struct ph_bytes suffix = suffix_of(value);
-    return ph_bytes_eq(suffix, PH_BYTES(PH_CASSANDRA_FINALIZED_SUFFIX)) ||
-                   ph_bytes_eq(suffix, PH_BYTES(PH_CASSANDRA_ENCRYPTED_SUFFIX)) ||
-                   ph_bytes_eq(suffix, PH_BYTES(PH_CASSANDRA_HOLDS_SUFFIX))
-               ? ph_bytes_first(value, value.len - suffix.len)
-               : value;
+    struct ph_cassandra_profile_text text = {.name = ph_bytes_first(value, ph_bytes_find(value, '/'))};
+    for (struct ph_bytes rest = ph_bytes_from(value, text.name.len); rest.len > 0;) {
+        rest = ph_bytes_from(rest, 1);
+        const struct ph_bytes word = ph_bytes_first(rest, ph_bytes_find(rest, '/'));
+        uint64_t format = 0;
+        if (ph_bytes_starts(word, PH_BYTES(FORMAT_PREFIX)) &&
+            ph_bytes_to_u64(ph_bytes_from(word, strlen(FORMAT_PREFIX)), &format)) {
+            text.format = format;
+        }
+        text.is_encrypted |= ph_bytes_eq(word, PH_BYTES(ENCRYPTED));
+        rest = ph_bytes_from(rest, word.len);
+    }
+    return text;
 }
 
 static int take_profile(struct ph_bytes value, const char *keyspace,
                         struct ph_cassandra_remembered *remembered, struct ph_error *err)
 {
-    const struct ph_bytes name = ph_cassandra_profile_in(value);
-    remembered->refuses_without_deletions = without_deletions_suffix(value).len < value.len;
-    value = without_deletions_suffix(value);
+    const struct ph_cassandra_profile_text text = ph_cassandra_profile_parse(value);
     remembered->is_there = true;
-    remembered->refuses_old_releases = name.len < value.len;
-    remembered->key_row.is_encrypted |=
-        ph_bytes_eq(suffix_of(value), PH_BYTES(PH_CASSANDRA_ENCRYPTED_SUFFIX));
-    remembered->admits_holds = remembered->key_row.is_encrypted ||
-                               ph_bytes_eq(suffix_of(value), PH_BYTES(PH_CASSANDRA_HOLDS_SUFFIX));
+    remembered->format = text.format;
+    remembered->key_row.is_encrypted |= text.is_encrypted;
+    if (text.format > PH_DB_FORMAT) {
+        return ph_fail(
+            err, PH_ECORRUPT,
+            "keyspace %s has format %llu, which is newer than this program's format %d: install the version that upgraded it",
+            keyspace, (unsigned long long)text.format, PH_DB_FORMAT);
+    }
     for (unsigned profile = 0; profile < PH_CASSANDRA_PROFILE_COUNT; profile++) {
-        if (ph_bytes_eq(name, ph_bytes_str(ph_cassandra_profile_name((enum ph_cassandra_profile)profile)))) {
+        if (ph_bytes_eq(text.name,
+                        ph_bytes_str(ph_cassandra_profile_name((enum ph_cassandra_profile)profile)))) {
             remembered->profile = (enum ph_cassandra_profile)profile;
             return PH_OK;
         }
@@ -176,30 +175,30 @@ static int take_profile(struct ph_bytes value, const char *keyspace,
 static int read_settings(struct ph_cql_session *session, const char *name,
                          struct ph_cassandra_remembered *out_remembered, struct ph_error *err)
 {
-    uint64_t on_demand_us = 0;
+    bool is_derived_complete = false;
     char text[320];
     snprintf(
         text, sizeof text,
         "SELECT name, value FROM %s.settings WHERE name IN ('profile', 'shared_with_james', '%s', '%s', '%s', '%s', '%s', '%s', '%s', '%s', '%s')",
-        name, PH_CASSANDRA_IDENTITY, PH_CASSANDRA_CHANGE, PH_CASSANDRA_REKEY, PH_CASSANDRA_FINALIZED,
-        PH_DB_SEPARATOR_SETTING, PH_CASSANDRA_FINALIZED_ON_DEMAND, PH_CASSANDRA_DERIVED_WANTED,
-        PH_DB_KEY_SETTING, PH_CASSANDRA_DELETIONS);
+        name, PH_CASSANDRA_IDENTITY, PH_CASSANDRA_CHANGE, PH_CASSANDRA_REKEY, PH_CASSANDRA_DERIVED_SINCE,
+        PH_DB_SEPARATOR_SETTING, PH_CASSANDRA_DERIVED_COMPLETE, PH_CASSANDRA_DERIVED_WANTED,
+        PH_DB_KEY_SETTING, PH_DB_UPGRADE_SETTING);
     struct ph_cql_result *found = NULL;
     int result = ph_cassandra_ask(session, text, PH_CQL_LOCAL_QUORUM, NULL, 0, &found, err);
     if (result != PH_OK) {
         return result;
     }
     for (size_t row = 0; row < ph_cql_result_row_count(found); row++) {
-        if (ph_cassandra_cell_is(found, row, 0, "profile")) {
+        if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_PROFILE)) {
             result = take_profile(value_in(found, row), name, out_remembered, err);
-        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_FINALIZED)) {
-            (void)!ph_bytes_to_u64(value_in(found, row), &out_remembered->finalized_us);
-        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_FINALIZED_ON_DEMAND)) {
-            (void)!ph_bytes_to_u64(value_in(found, row), &on_demand_us);
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_DERIVED_SINCE)) {
+            (void)!ph_bytes_to_u64(value_in(found, row), &out_remembered->derived.since_us);
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_DERIVED_COMPLETE)) {
+            is_derived_complete = true;
         } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_DERIVED_WANTED)) {
             out_remembered->derived.is_wanted = true;
-        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_DELETIONS)) {
-            out_remembered->allows_deletions = true;
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_DB_UPGRADE_SETTING)) {
+            out_remembered->is_upgrading = true;
         } else if (ph_cassandra_cell_is(found, row, 0, "shared_with_james")) {
             out_remembered->is_shared = ph_cassandra_cell_is(found, row, 1, "true");
         } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_IDENTITY)) {
@@ -220,12 +219,7 @@ static int read_settings(struct ph_cql_session *session, const char *name,
     out_remembered->has_old_keys =
         out_remembered->has_old_keys && out_remembered->profile == PH_CASSANDRA_LWT;
     out_remembered->has_slash_separator = out_remembered->has_slash_separator && !out_remembered->is_shared;
-    if (out_remembered->refuses_old_releases && out_remembered->finalized_us == 0 && on_demand_us != 0) {
-        out_remembered->finalized_us = on_demand_us;
-        out_remembered->derived.is_on_demand = true;
-    }
-    out_remembered->allows_deletions &= out_remembered->refuses_without_deletions;
-    out_remembered->finalized_us = out_remembered->refuses_old_releases ? out_remembered->finalized_us : 0;
+    out_remembered->derived.is_on_demand = out_remembered->derived.since_us != 0 && !is_derived_complete;
     ph_cql_result_free(found);
     return result;
 }
@@ -277,6 +271,14 @@ int ph_cassandra_has_settings(struct ph_cql_session *session, const char *keyspa
     return find_row(session, keyspace, row, PH_CQL_LOCAL_QUORUM, out_has, err);
 }
 
+int ph_cassandra_was_used(struct ph_cql_session *session, const char *keyspace, bool *out_was_used,
+                          struct ph_error *err)
+{
+    struct ph_error cause = {0};
+    const int result = find_row(session, keyspace, "secret", PH_CQL_LOCAL_QUORUM, out_was_used, &cause);
+    return result == PH_OK || result == PH_EINVALID ? PH_OK : ph_fail(err, result, "%s", cause.text);
+}
+
 int ph_cassandra_setting_put(struct ph_cql_session *session, const char *keyspace, const char *name,
                              const char *value, struct ph_error *err)
 {
@@ -308,57 +310,83 @@ static int put_identity(struct ph_cql_session *session, const char *keyspace, st
     return ph_cassandra_setting_put(session, keyspace, PH_CASSANDRA_IDENTITY, text, err);
 }
 
-int ph_cassandra_profile_put(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
-                             const char *suffix, struct ph_error *err)
+static void format_profile(const struct ph_cassandra_keyspace *keyspace, char out[PROFILE_BYTES])
 {
-    char value[64];
-    const bool has_deletions = strcmp(suffix, PH_CASSANDRA_DELETIONS_SUFFIX) == 0;
-    suffix = has_deletions ? PH_CASSANDRA_HOLDS_SUFFIX : suffix;
-    snprintf(value, sizeof value, "%s%s%s", ph_cassandra_profile_name(keyspace->profile),
-             keyspace->is_encrypted ? PH_CASSANDRA_ENCRYPTED_SUFFIX : suffix,
-             has_deletions ? PH_CASSANDRA_DELETIONS_SUFFIX : "");
-    return ph_cassandra_setting_put(session, keyspace->name, "profile", value, err);
+    snprintf(out, PROFILE_BYTES, "%s/" FORMAT_PREFIX "%d%s", ph_cassandra_profile_name(keyspace->profile),
+             PH_DB_FORMAT, keyspace->is_encrypted ? "/" ENCRYPTED : "");
 }
 
-int ph_cassandra_finalized_put(struct ph_cql_session *session, const char *keyspace, uint64_t finalized_us,
-                               bool is_on_demand, struct ph_error *err)
+int ph_cassandra_profile_put(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
+                             struct ph_error *err)
+{
+    char value[PROFILE_BYTES];
+    format_profile(keyspace, value);
+    return ph_cassandra_setting_put(session, keyspace->name, PH_CASSANDRA_PROFILE, value, err);
+}
+
+uint64_t ph_cassandra_first_timestamp(void)
+{
+    return (UINT64_C(1) << 44) - (ph_real_us(&ph_clock_system) / 1000);
+}
+
+/* A snapshot that is loaded into a new keyspace must keep its own format, so this row gives way to any other. */
+static int put_first_profile(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
+                             struct ph_error *err)
+{
+    char value[PROFILE_BYTES];
+    char text[192];
+    struct ph_cql_result *done = NULL;
+    bool is_there = false;
+    format_profile(keyspace, value);
+    snprintf(text, sizeof text,
+             "INSERT INTO %s.settings (name, value) VALUES ('" PH_CASSANDRA_PROFILE
+             "', ?) USING TIMESTAMP %llu",
+             keyspace->name, (unsigned long long)ph_cassandra_first_timestamp());
+    PH_TRY(ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM,
+                            &(struct ph_cql_value){(const uint8_t *)value, (int32_t)strlen(value)}, 1, &done,
+                            err));
+    ph_cql_result_free(done);
+    /* It gives way to a tombstone too. */
+    PH_TRY(find_row(session, keyspace->name, "settings WHERE name = 'profile'", PH_CQL_LOCAL_QUORUM,
+                    &is_there, err));
+    return is_there ? PH_OK : ph_cassandra_profile_put(session, keyspace, err);
+}
+
+int ph_cassandra_derived_since_put(struct ph_cql_session *session, const char *keyspace, uint64_t since_us,
+                                   struct ph_error *err)
 {
     char value[24];
-    snprintf(value, sizeof value, "%llu", (unsigned long long)finalized_us);
-    return ph_cassandra_setting_put(session, keyspace,
-                                    is_on_demand ? PH_CASSANDRA_FINALIZED_ON_DEMAND : PH_CASSANDRA_FINALIZED,
-                                    value, err);
+    snprintf(value, sizeof value, "%llu", (unsigned long long)since_us);
+    return ph_cassandra_setting_put(session, keyspace, PH_CASSANDRA_DERIVED_SINCE, value, err);
 }
 
-/* Records the key row and the separator, and finalizes the keyspace, unless it already has mailboxes. One that is taken over from James keeps '.',
- * and its mail has no derived rows. */
+/* Records the key row, the separator and the state of the derived tables. A keyspace that is taken over from James keeps '.', and its
+ * mail has no derived rows. */
 static int put_new_settings(struct ph_cql_session *session, struct ph_cassandra_keyspace *keyspace,
-                            bool *out_is_finalized, struct ph_error *err)
+                            struct ph_error *err)
 {
     bool has_mailboxes = false;
-    int result = find_row(session, keyspace->name, "mailbox", PH_CQL_LOCAL_QUORUM, &has_mailboxes, err);
-    *out_is_finalized = result == PH_OK && !has_mailboxes;
-    const bool wants_key_row = keyspace->new_key_row != NULL && !keyspace->is_encrypted;
-    if (!*out_is_finalized) {
-        return result == PH_OK && wants_key_row
-                   ? ph_fail(err, PH_EINVALID,
-                             "keyspace %s already has mail, so it cannot be encrypted: remove "
-                             "store.encryption_key_file, or use `posthouse store migrate`",
-                             keyspace->name)
-                   : result;
-    }
-    if (wants_key_row) {
-        result = ph_cassandra_key_row_create(session, keyspace, err);
+    PH_TRY(find_row(session, keyspace->name, "mailbox", PH_CQL_LOCAL_QUORUM, &has_mailboxes, err));
+    if (keyspace->new_key_row != NULL && !keyspace->is_encrypted) {
+        if (has_mailboxes) {
+            return ph_fail(err, PH_EINVALID,
+                           "keyspace %s already has mail, so it cannot be encrypted: remove "
+                           "store.encryption_key_file, or use `posthouse store migrate`",
+                           keyspace->name);
+        }
+        PH_TRY(ph_cassandra_key_row_create(session, keyspace, err));
         keyspace->is_encrypted = true;
     }
-    if (result == PH_OK && keyspace->has_slash_separator) {
-        result = ph_cassandra_setting_put(session, keyspace->name, PH_DB_SEPARATOR_SETTING, "/", err);
+    if (keyspace->has_slash_separator && !has_mailboxes) {
+        PH_TRY(ph_cassandra_setting_put(session, keyspace->name, PH_DB_SEPARATOR_SETTING, "/", err));
     }
     const bool is_on_demand = keyspace->derived.is_on_demand;
-    const uint64_t finalized_us = is_on_demand ? ph_real_us(&ph_clock_system) : PH_DB_FINALIZED_AT_CREATION;
-    return result == PH_OK
-               ? ph_cassandra_finalized_put(session, keyspace->name, finalized_us, is_on_demand, err)
-               : result;
+    const uint64_t since_us =
+        is_on_demand || has_mailboxes ? ph_real_us(&ph_clock_system) : PH_DB_DERIVED_SINCE_CREATION;
+    PH_TRY(ph_cassandra_derived_since_put(session, keyspace->name, since_us, err));
+    return is_on_demand ? PH_OK
+                        : ph_cassandra_setting_put(session, keyspace->name, PH_CASSANDRA_DERIVED_COMPLETE,
+                                                   "true", err);
 }
 
 int ph_cassandra_has_account_index(struct ph_cql_session *session, const char *keyspace, bool *out_has,
@@ -391,49 +419,61 @@ static int begin_account_index(struct ph_cql_session *session, const char *keysp
     return result;
 }
 
+int ph_cassandra_identify(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
+                          const struct ph_cassandra_remembered *remembered, struct ph_error *err)
+{
+    PH_TRY(remembered->has_replication ? PH_OK
+                                       : ph_cassandra_replication_record(session, keyspace->name, NULL, err));
+    PH_TRY(remembered->has_identity ? PH_OK : put_identity(session, keyspace->name, err));
+    return ph_cassandra_setting_put(session, keyspace->name, "shared_with_james",
+                                    keyspace->is_shared ? "true" : "false", err);
+}
+
 int ph_cassandra_remembered_write(struct ph_cql_session *session,
                                   const struct ph_cassandra_keyspace *keyspace, struct ph_error *err)
 {
     struct ph_cassandra_remembered remembered;
     ph_cassandra_await_agreement(session);
-    int result = ph_cassandra_remembered_read(session, keyspace->name, &remembered, err);
+    PH_TRY(ph_cassandra_remembered_read(session, keyspace->name, &remembered, err));
     struct ph_cassandra_keyspace recorded = *keyspace;
     recorded.is_encrypted = remembered.key_row.is_encrypted;
-    if (result == PH_OK && !remembered.has_replication) {
-        result = ph_cassandra_replication_record(session, keyspace->name, NULL, err);
-    }
-    if (result == PH_OK && !remembered.has_identity) {
-        result = put_identity(session, keyspace->name, err);
-    }
-    if (result == PH_OK && !remembered.is_there && !keyspace->is_shared) {
-        result = put_new_settings(session, &recorded, &remembered.refuses_without_deletions, err);
-        if (result == PH_OK && remembered.refuses_without_deletions) {
-            result = ph_cassandra_setting_put(session, keyspace->name, PH_CASSANDRA_DELETIONS, "true", err);
-            result = result == PH_OK ? begin_account_index(session, keyspace->name, err) : result;
-        }
-    }
-    if (result == PH_OK) {
-        result = ph_cassandra_setting_put(session, keyspace->name, "shared_with_james",
-                                          keyspace->is_shared ? "true" : "false", err);
-    }
-    if (result != PH_OK) {
-        return result;
+    PH_TRY(ph_cassandra_identify(session, keyspace, &remembered, err));
+    if (!remembered.is_there && !keyspace->is_shared) {
+        PH_TRY(put_new_settings(session, &recorded, err));
+        PH_TRY(begin_account_index(session, keyspace->name, err));
+    } else if (!keyspace->is_shared && remembered.derived.since_us == 0) { /* the row is lost */
+        PH_TRY(ph_cassandra_derived_since_put(session, keyspace->name, ph_real_us(&ph_clock_system), err));
     }
     /* The profile last: without it the rest counts for nothing. */
-    const char *suffix = remembered.refuses_old_releases ? PH_CASSANDRA_FINALIZED_SUFFIX : "";
-    suffix = remembered.admits_holds ? PH_CASSANDRA_HOLDS_SUFFIX : suffix;
-    suffix = remembered.refuses_without_deletions ? PH_CASSANDRA_DELETIONS_SUFFIX : suffix;
-    return ph_cassandra_profile_put(session, &recorded, suffix, err);
+    return remembered.is_changing ? ph_cassandra_profile_put(session, &recorded, err)
+                                  : put_first_profile(session, &recorded, err);
+}
+
+int ph_cassandra_check_format(const struct ph_cassandra_remembered *remembered,
+                              const struct ph_cassandra_keyspace *keyspace, struct ph_error *err)
+{
+    const char *name = keyspace->name;
+    if (!remembered->is_there) {
+        return ph_fail(err, PH_EINVALID,
+                       "keyspace %s has no recorded profile yet: " PH_DB_UPGRADE_ADVICE " once", name);
+    }
+    if (remembered->format != PH_DB_FORMAT) {
+        return ph_fail(err, PH_EINVALID,
+                       "keyspace %s has an older format: stop all servers and " PH_DB_UPGRADE_ADVICE, name);
+    }
+    if (remembered->is_upgrading && !keyspace->is_upgrading) {
+        return ph_fail(err, PH_EINVALID, "keyspace %s has an unfinished upgrade: " PH_DB_UPGRADE_ADVICE,
+                       name);
+    }
+    return remembered->is_upgrading == keyspace->is_upgrading
+               ? PH_OK
+               : ph_fail(err, PH_EINVALID, "another command has finished the upgrade of keyspace %s", name);
 }
 
 int ph_cassandra_remembered_agree(const struct ph_cassandra_remembered *remembered,
                                   const struct ph_cassandra_keyspace *keyspace, struct ph_error *err)
 {
-    if (!remembered->is_there) {
-        return ph_fail(err, PH_EINVALID,
-                       "keyspace %s has no recorded profile yet: run `posthouse schema upgrade` once",
-                       keyspace->name);
-    }
+    PH_TRY(ph_cassandra_check_format(remembered, keyspace, err));
     if (remembered->is_changing) {
         return ph_fail(err, PH_EUNAVAILABLE,
                        "keyspace %s has an unfinished profile change: let `posthouse schema upgrade "

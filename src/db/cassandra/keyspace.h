@@ -31,6 +31,7 @@ enum ph_cassandra_profile {
 
 /* See derived.h. */
 struct ph_cassandra_derived_state {
+    uint64_t since_us; /* ph_db_derived_since_us (db/derived.h) */
     bool is_on_demand; /* the change log and the email index are not complete */
     bool is_wanted;
 };
@@ -42,14 +43,13 @@ struct ph_cassandra_keyspace {
     /* Of profile lwt, and it was of another: some rows still have keys that are no UIDs (mailbox/lwt/rekey.h). Who opens the keyspace finds it
      * out. */
     bool has_old_keys;
-    bool is_sending; /* this process sends mail, so the tables for sending are required */
+    bool
+        is_upgrading; /* this process runs the steps of an unfinished upgrade (db/format.h), and must be the only one */
     /* db/separator.h. Recorded for a new keyspace; opening a keyspace replaces it with the recorded value. */
     bool has_slash_separator;
     const char *new_key_row; /* db/key_row.h, for a keyspace that is created now; NULL: no encryption */
     bool is_encrypted;       /* set by opening the keyspace */
-    uint64_t finalized_us;   /* db/optional.h; set by opening the keyspace */
-    bool allows_deletions;   /* the same */
-    /* Whether creating or finalizing it leaves the derived tables idle. Opening it replaces this with the recorded state. */
+    /* Whether creating or upgrading it leaves the derived tables idle. Opening it replaces this with the recorded state. */
     struct ph_cassandra_derived_state derived;
 };
 
@@ -88,21 +88,20 @@ static inline unsigned ph_cassandra_variant(const struct ph_cassandra_keyspace *
 #define PH_CASSANDRA_CHANGE "change"
 /* There for as long as the keyspace has_old_keys: a number that no other change of its profile has. */
 #define PH_CASSANDRA_REKEY "rekey"
-/* The result of ph_db_finalized_us (db/optional.h), once the keyspace is finalized. */
-#define PH_CASSANDRA_FINALIZED "finalized"
-/* The same for a keyspace whose derived tables are written on demand (derived.h). It is ignored once "finalized" exists. */
-#define PH_CASSANDRA_FINALIZED_ON_DEMAND "finalized_on_demand"
+/* The rows of struct ph_cassandra_derived_state. A keyspace that is shared with James has none. */
+#define PH_CASSANDRA_DERIVED_SINCE "derived_since"
 #define PH_CASSANDRA_DERIVED_WANTED "derived_wanted"
-/* Follows the name in the setting "profile" to lock out releases without derived tables: they refuse a profile that they do not know. */
-#define PH_CASSANDRA_FINALIZED_SUFFIX "/finalized"
-/* Replaces it to lock out the releases before 0.2.0 too. */
-#define PH_CASSANDRA_HOLDS_SUFFIX "/finalized/holds"
-/* Takes the place of both in an encrypted keyspace, to lock out releases without encryption or holds. */
-#define PH_CASSANDRA_ENCRYPTED_SUFFIX "/encrypted"
-/* Follows either of the last two, to lock out the releases that do not know deletion records. */
-#define PH_CASSANDRA_DELETIONS_SUFFIX "/deletions"
-/* The setting that allows those records. It is written after the lock-out. */
-#define PH_CASSANDRA_DELETIONS "deletions"
+#define PH_CASSANDRA_DERIVED_COMPLETE "derived_complete"
+/* NAME/format-NUMBER, followed by /encrypted in an encrypted keyspace (db/key_row.h). The number is that of db/format.h. */
+#define PH_CASSANDRA_PROFILE "profile"
+
+struct ph_cassandra_profile_text {
+    struct ph_bytes name;
+    uint64_t format; /* 0: it has none */
+    bool is_encrypted;
+};
+/* Splits VALUE, a value of the setting PH_CASSANDRA_PROFILE. */
+struct ph_cassandra_profile_text ph_cassandra_profile_parse(struct ph_bytes value);
 
 struct ph_cassandra_remembered {
     bool is_there; /* false: nothing was ever written; the rest is meaningless */
@@ -113,16 +112,13 @@ struct ph_cassandra_remembered {
     bool is_changing;
     bool has_old_keys;
     bool has_slash_separator;
-    bool refuses_old_releases;
-    bool admits_holds;
-    bool refuses_without_deletions;
-    bool allows_deletions;
+    uint64_t format;
+    bool is_upgrading; /* it has the row PH_DB_UPGRADE_SETTING */
     struct ph_db_key_row key_row;
-    uint64_t finalized_us;
     struct ph_cassandra_derived_state derived;
 };
 
-/* PH_EINVALID: there is no keyspace NAME, or it has no table `settings`. PH_ECORRUPT: a profile that is none.
+/* PH_EINVALID: there is no keyspace NAME, or it has no table `settings`. PH_ECORRUPT: a profile that is none, or a newer format.
  * PH_EBUSY: the local datacenter has no data yet (replication.h). */
 int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *name,
                                  struct ph_cassandra_remembered *out_remembered,
@@ -130,19 +126,31 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
 /* Reads whether a quorum of the local datacenter has the keyspace's settings. PH_EINVALID: the question is one for a new datacenter. */
 int ph_cassandra_has_settings(struct ph_cql_session *session, const char *keyspace, bool *out_has,
                               struct ph_error *err) PH_MUST_USE;
+/* Reads whether Posthouse has ever opened the keyspace, without relying on `settings`. */
+int ph_cassandra_was_used(struct ph_cql_session *session, const char *keyspace, bool *out_was_used,
+                          struct ph_error *err) PH_MUST_USE;
+/* Adds the identity and the record of the replication if REMEMBERED lacks them, and records whether KEYSPACE is shared. */
+int ph_cassandra_identify(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
+                          const struct ph_cassandra_remembered *remembered, struct ph_error *err) PH_MUST_USE;
+/* Records all settings. The caller has checked that the keyspace is new, or has this format. */
 int ph_cassandra_remembered_write(struct ph_cql_session *session,
                                   const struct ph_cassandra_keyspace *keyspace,
                                   struct ph_error *err) PH_MUST_USE;
 /* One row of `settings`, on a quorum of every datacenter. VALUE NULL: it goes. */
 int ph_cassandra_setting_put(struct ph_cql_session *session, const char *keyspace, const char *name,
                              const char *value, struct ph_error *err) PH_MUST_USE;
-/* Record KEYSPACE's profile, and the time of finalization, in the same way. PH_CASSANDRA_DELETIONS_SUFFIX implies the others. */
+/* Record KEYSPACE's profile with this format, and the result of ph_db_derived_since_us, in the same way. */
 int ph_cassandra_profile_put(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
-                             const char *suffix, struct ph_error *err) PH_MUST_USE;
-int ph_cassandra_finalized_put(struct ph_cql_session *session, const char *keyspace, uint64_t finalized_us,
-                               bool is_on_demand, struct ph_error *err) PH_MUST_USE;
-/* Returns the profile name in VALUE, a value of the setting "profile". */
-struct ph_bytes ph_cassandra_profile_in(struct ph_bytes value);
+                             struct ph_error *err) PH_MUST_USE;
+int ph_cassandra_derived_since_put(struct ph_cql_session *session, const char *keyspace, uint64_t since_us,
+                                   struct ph_error *err) PH_MUST_USE;
+/* Returns a timestamp that is lower than that of any ordinary write, and the lower the later it is taken. A row that is written with it
+ * gives way to the row of a snapshot that is loaded into the keyspace. */
+uint64_t ph_cassandra_first_timestamp(void);
+
+/* Returns PH_EINVALID unless the keyspace has this format, and an unfinished upgrade exactly if KEYSPACE is_upgrading. */
+int ph_cassandra_check_format(const struct ph_cassandra_remembered *remembered,
+                              const struct ph_cassandra_keyspace *keyspace, struct ph_error *err) PH_MUST_USE;
 /* PH_OK, or PH_EINVALID with what differs. PH_EUNAVAILABLE: its profile is being changed. */
 int ph_cassandra_remembered_agree(const struct ph_cassandra_remembered *remembered,
                                   const struct ph_cassandra_keyspace *keyspace,

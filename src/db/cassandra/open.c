@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <assert.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -10,10 +9,9 @@
 #include "db/cassandra/key_row.h"
 #include "db/cassandra/removals.h"
 #include "db/cassandra/schema.h"
-#include "db/cassandra/upgrade_watch.h"
+#include "db/derived.h"
 #include "db/evidence.h"
 #include "db/james_tables.h"
-#include "db/optional.h"
 
 static void set_companion(struct ph_db *db, const struct ph_db_companion *companion)
 {
@@ -82,7 +80,7 @@ static void await_plans(struct ph_cassandra *engine)
 static void close_engine(struct ph_db *db)
 {
     struct ph_cassandra *engine = (struct ph_cassandra *)db;
-    ph_cassandra_upgrade_watch_free(&engine->upgrade_watch);
+    ph_periodic_free(&engine->derived.watch);
     await_plans(engine);
     ph_cassandra_removals_free(&engine->removals);
     await_plans(engine);
@@ -156,39 +154,25 @@ struct ph_cassandra_presence *ph_cassandra_presence_of(struct ph_db *db)
     return is_cassandra(db) ? &((struct ph_cassandra *)db)->presence : NULL;
 }
 
-static void note_missing_tables(struct ph_db *db, const struct ph_schema_findings *findings)
-{
-    for (size_t i = 0; i < findings->count; i++) {
-        const char *table = findings->list[i].optional_table;
-        if (table == NULL) {
-            db->lacks_sending_tables = true;
-        } else if (ph_db_has_table(db, table)) {
-            assert(db->missing_table_count < PH_DB_OPTIONAL_TABLES_MAX);
-            db->missing_tables[db->missing_table_count++] = table;
-        }
-    }
-}
-
 /* What is missing, a line each. */
 static int verify(const struct ph_cassandra_options *options, struct ph_cassandra *engine,
                   struct ph_error *err)
 {
     struct ph_schema_findings findings = {0};
     const uint64_t asked_us = ph_mono_us(&ph_clock_system);
+    const bool is_upgrading = engine->keyspace.is_upgrading;
     int result = ph_cassandra_presence_begin(&engine->presence, engine->session, &engine->keyspace,
-                                             options->prepares_when_used, options->log, err);
+                                             options->prepares_when_used && !is_upgrading, options->log, err);
+    if (result == PH_OK && is_upgrading) {
+        result = ph_cassandra_presence_check_alone(engine->session, engine->keyspace.name,
+                                                   &engine->presence.id, err);
+    }
     if (result == PH_OK) {
         result = ph_cassandra_schema_verify(engine->session, &engine->keyspace, &findings, err);
     }
-    note_missing_tables(&engine->db, &findings);
     ph_cassandra_derived_note(engine, &engine->keyspace.derived, asked_us);
-    ph_db_set_finalized(&engine->db, engine->keyspace.finalized_us);
-    atomic_store(&engine->db.allows_deletions, engine->keyspace.allows_deletions);
     engine->db.has_slash_separator = engine->keyspace.has_slash_separator;
     for (size_t i = 0; result != PH_OK && i < findings.count; i++) {
-        if (!ph_schema_finding_matters(&findings.list[i], &engine->keyspace)) {
-            continue;
-        }
         struct ph_log_line line;
         ph_log_begin(&line, options->log, PH_LOG_ERROR, "schema-lacks");
         ph_log_str(&line, "what", findings.list[i].text);
@@ -244,7 +228,7 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     ph_replication_watch_init(&engine->replication, session, &engine->keyspace, options->log);
     pthread_mutex_init(&engine->lock, NULL);
     ph_cond_init(&engine->is_idle);
-    ph_db_set_finalized(&engine->db, engine->keyspace.is_shared ? 0 : PH_DB_FINALIZED_AT_CREATION);
+    engine->db.derived_since_us = engine->keyspace.is_shared ? 0 : PH_DB_DERIVED_SINCE_CREATION;
     int result = options->leaves_schema ? PH_OK : verify(options, engine, err);
     uint64_t unsafe_us = 0;
     result = result == PH_OK ? ph_replication_watch_poll(&engine->replication, &unsafe_us, err) : result;
@@ -269,8 +253,7 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
         result = ph_cassandra_removals_new(engine, &engine->removals, err);
     }
     if (result == PH_OK && !options->leaves_schema) {
-        result =
-            ph_cassandra_upgrade_watch_new(engine, !options->prepares_when_used, &engine->upgrade_watch, err);
+        result = ph_cassandra_derived_watch(engine, err);
     }
     if (result != PH_OK) {
         close_engine(&engine->db);

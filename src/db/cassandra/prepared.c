@@ -6,11 +6,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "db/account_index.h"
 #include "db/cassandra/engine.h"
 #include "db/cassandra/james_tables.h"
-#include "db/cassandra/schema.h"
-#include "db/optional.h"
 #include "db/statement_ids.h"
 #include "net/pool.h"
 
@@ -106,27 +103,14 @@ static int read_types(struct ph_cassandra_statement *statement, struct ph_error 
 }
 
 /* Fails with the cause of ERROR, Cassandra's refusal to prepare a text. Cassandra applies some guardrails at that point. */
-static int explain_refusal(const struct ph_cassandra_prepared *prepared, const struct ph_cql_info *info,
-                           enum ph_cql_status status, const char *error, struct ph_error *err)
+static int explain_refusal(const struct ph_cql_info *info, enum ph_cql_status status, const char *error,
+                           struct ph_error *err)
 {
-    const char *table = ph_cassandra_schema_optional_table(info->text);
     if (status == PH_CQL_INVALID && strstr(error, "Guardrail allow_filtering") != NULL) {
         return ph_fail(err, PH_EINVALID,
                        "Cassandra has allow_filtering_enabled: false: set it to true in cassandra.yaml on "
                        "every node (%.100s)",
                        error);
-    }
-    const bool may_be_schema = status == PH_CQL_INVALID && strstr(error, "Guardrail ") == NULL;
-    if (may_be_schema && table != NULL) {
-        return ph_fail(err, PH_EINVALID,
-                       "keyspace %s lacks table %s: run `posthouse schema upgrade` (%.100s)",
-                       prepared->keyspace, table, error);
-    }
-    if (may_be_schema && ph_cassandra_schema_is_for_sending(info->text)) {
-        return ph_fail(
-            err, PH_EINVALID,
-            "keyspace %s lacks the tables for sending mail: run `posthouse schema upgrade` (%.100s)",
-            prepared->keyspace, error);
     }
     return ph_cassandra_fail(err, status, false, info->name, error);
 }
@@ -150,7 +134,7 @@ static int prepare_text(struct ph_cassandra_prepared *prepared, enum ph_cql_id i
                                                    &statement->settings, &statement->handle, error);
         if (status != PH_CQL_OK) {
             statement->handle = NULL;
-            result = explain_refusal(prepared, info, status, error, err);
+            result = explain_refusal(info, status, error, err);
         }
     }
     if (result == PH_OK) {
@@ -186,17 +170,9 @@ int ph_cassandra_widen(struct ph_cassandra_prepared *prepared, enum ph_cql_id id
 
 /* ---- All texts of a name ---- */
 
-static bool is_left_out(const struct ph_cassandra_prepared *prepared, enum ph_cql_id id)
-{
-    const enum ph_cql_role role = ph_cql_info(id)->role;
-    return role == PH_CQL_ROLE_NOTHING ||
-           ((role == PH_CQL_ROLE_INDEX_PUT || role == PH_CQL_ROLE_INDEX_REMOVE) &&
-            !ph_db_has_table(prepared->db, PH_DB_ACCOUNT_INDEX_TABLE));
-}
-
 static bool is_there(const struct ph_cassandra_prepared *prepared, enum ph_cql_id id)
 {
-    return ph_cassandra_statement(prepared, id) != NULL || is_left_out(prepared, id);
+    return ph_cassandra_statement(prepared, id) != NULL || ph_cql_info(id)->role == PH_CQL_ROLE_NOTHING;
 }
 
 bool ph_cassandra_is_prepared(const struct ph_cassandra_prepared *prepared, ph_stmt_id stmt)
@@ -233,29 +209,6 @@ int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, ph_stmt_id stmt
     return result;
 }
 
-static bool is_for_sending(const struct ph_cassandra_texts *texts)
-{
-    for (unsigned i = 0; i < texts->count; i++) {
-        if (ph_cassandra_schema_is_for_sending(ph_cql_info((enum ph_cql_id)texts->ids[i])->text)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool lacks_optional_table(const struct ph_cassandra_prepared *prepared,
-                                 const struct ph_cassandra_texts *texts)
-{
-    for (unsigned i = 0; prepared->db->missing_table_count > 0 && i < texts->count; i++) {
-        const enum ph_cql_id id = (enum ph_cql_id)texts->ids[i];
-        const char *table = ph_cassandra_schema_optional_table(ph_cql_info(id)->text);
-        if (table != NULL && !ph_db_has_table(prepared->db, table) && !is_left_out(prepared, id)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool lacks_james_table(const struct ph_cassandra_texts *texts, unsigned james_tables)
 {
     unsigned needed = 0;
@@ -271,8 +224,7 @@ int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, struct ph_e
     int result = PH_OK;
     for (unsigned stmt = 0; stmt < PH_STMT_COUNT && result == PH_OK; stmt++) {
         const struct ph_cassandra_texts *texts = &prepared->texts[stmt];
-        if (texts->count > 0 && (!db->lacks_sending_tables || !is_for_sending(texts)) &&
-            !lacks_optional_table(prepared, texts) && !lacks_james_table(texts, db->james_tables)) {
+        if (texts->count > 0 && !lacks_james_table(texts, db->james_tables)) {
             result = ph_cassandra_prepare(prepared, (ph_stmt_id)stmt, err);
         }
     }

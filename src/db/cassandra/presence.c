@@ -6,17 +6,16 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/local.h"
 #include "base/thread.h"
+#include "db/format.h"
 
-/* In the column `arguments` of a process that enforces legal holds. */
-#define KNOWS_HOLDS "holds"
-/* In the column `submittedFrom`, which the releases without deletion records leave empty. */
-#define READS_DELETIONS "deletions"
-#define AWAITS_DELETIONS "awaits-deletions"
+/* In the column `state`. */
+#define WRITES_DERIVED "writes-derived"
 
 enum {
     TEXT_BYTES = 256,
-    PUT_VALUES = 4,
+    PUT_VALUES = 3,
     OFFER_SECONDS = 10,
     RENEW_US = 40 * 1000 * 1000,
     BRIEF_US = PH_CASSANDRA_BRIEF_SECONDS * 1000 * 1000
@@ -35,8 +34,8 @@ static int prepare_all(struct ph_cassandra_presence *presence, const char *keysp
 {
     char text[TEXT_BYTES];
     snprintf(text, sizeof text,
-             "INSERT INTO %s.tasks (kind, id, executedOn, state, submittedFrom, arguments) "
-             "VALUES ('presence', ?, ?, ?, ?, '" KNOWS_HOLDS "') USING TTL %d",
+             "INSERT INTO %s.tasks (kind, id, executedOn, state) "
+             "VALUES ('presence', ?, ?, ?) USING TTL %d",
              keyspace, PH_CASSANDRA_PRESENCE_SECONDS);
     int result = prepare(presence, text, &presence->put, err);
     if (result == PH_OK) {
@@ -69,13 +68,12 @@ static struct ph_cql_value text_value(const char *text)
     return (struct ph_cql_value){(const uint8_t *)text, (int32_t)strlen(text)};
 }
 
-/* ID, name and state. Older releases write no state. */
+/* ID, name and state. */
 static void fill_values(const struct ph_cassandra_presence *presence, struct ph_cql_value values[PUT_VALUES])
 {
     values[0] = (struct ph_cql_value){presence->id.b, PH_UUID_BYTES};
     values[1] = text_value(presence->name);
-    values[2] = text_value(atomic_load(&presence->is_upgraded) ? "upgraded" : "upgrading");
-    values[3] = text_value(atomic_load(&presence->reads_deletions) ? READS_DELETIONS : AWAITS_DELETIONS);
+    values[2] = text_value(atomic_load(&presence->writes_derived) ? WRITES_DERIVED : "open");
 }
 
 int ph_cassandra_presence_begin(struct ph_cassandra_presence *presence, struct ph_cql_session *session,
@@ -84,8 +82,11 @@ int ph_cassandra_presence_begin(struct ph_cassandra_presence *presence, struct p
 {
     char host[64] = "";
     struct ph_uuid_gen ids;
-    *presence = (struct ph_cassandra_presence){
-        .session = session, .log = log, .profile = keyspace->profile, .has_row = !is_brief};
+    *presence = (struct ph_cassandra_presence){.session = session,
+                                               .log = log,
+                                               .profile = keyspace->profile,
+                                               .is_upgrading = keyspace->is_upgrading,
+                                               .has_row = !is_brief};
     (void)gethostname(host, sizeof host - 1);
     snprintf(presence->name, sizeof presence->name, "%s (%ld)", host, (long)getpid());
     ph_uuid_gen_init(&ids, &ph_clock_system, &ph_rand_system);
@@ -126,6 +127,12 @@ static void on_put(void *ctx, struct ph_cql_result *result)
     answered(ctx, result);
 }
 
+static bool is_own_profile(struct ph_bytes value, const char *own)
+{
+    const struct ph_cassandra_profile_text text = ph_cassandra_profile_parse(value);
+    return text.format == PH_DB_FORMAT && ph_bytes_eq(text.name, ph_bytes_str(own));
+}
+
 static void on_profile(void *ctx, struct ph_cql_result *result)
 {
     struct ph_cassandra_presence *presence = ctx;
@@ -133,12 +140,21 @@ static void on_profile(void *ctx, struct ph_cql_result *result)
     const uint8_t *ptr;
     size_t len;
     if (ph_cql_result_status(result) == PH_CQL_OK && ph_cql_result_row_count(result) == 1 &&
-        ph_cql_result_cell(result, 0, 0, &ptr, &len) &&
-        !ph_bytes_eq(ph_cassandra_profile_in(ph_bytes_of(ptr, len)), ph_bytes_str(own)) &&
+        ph_cql_result_cell(result, 0, 0, &ptr, &len) && !is_own_profile(ph_bytes_of(ptr, len), own) &&
         !atomic_exchange(&presence->is_outdated, true)) {
         ph_log_event(presence->log, PH_LOG_ERROR, "profile-changed",
                      "the keyspace now uses profile %.*s instead of %s: this process has stopped using it",
                      (int)len, (const char *)ptr, own);
+    }
+    answered(presence, result);
+}
+
+/* Servers may be running once the row is gone. */
+static void on_upgrade(void *ctx, struct ph_cql_result *result)
+{
+    struct ph_cassandra_presence *presence = ctx;
+    if (ph_cql_result_status(result) == PH_CQL_OK && ph_cql_result_row_count(result) == 0) {
+        atomic_store(&presence->is_outdated, true);
     }
     answered(presence, result);
 }
@@ -153,23 +169,25 @@ bool ph_cassandra_presence_renew(struct ph_cassandra_presence *presence)
     if (now_us >= due_us && atomic_compare_exchange_strong(&presence->due_us, &due_us, now_us + RENEW_US)) {
         struct ph_cql_value values[PUT_VALUES];
         fill_values(presence, values);
-        const struct ph_cql_value name = text_value("profile");
+        const struct ph_cql_value name =
+            text_value(presence->is_upgrading ? PH_DB_UPGRADE_SETTING : PH_CASSANDRA_PROFILE);
         pthread_mutex_lock(&presence->lock);
         presence->under_way += 2;
         presence->has_row = true;
         pthread_mutex_unlock(&presence->lock);
         ph_cql_execute(presence->session, presence->put, values, PUT_VALUES, NULL, 0, on_put, presence);
-        ph_cql_execute(presence->session, presence->get_setting, &name, 1, NULL, 0, on_profile, presence);
+        ph_cql_execute(presence->session, presence->get_setting, &name, 1, NULL, 0,
+                       presence->is_upgrading ? on_upgrade : on_profile, presence);
     }
     return !atomic_load_explicit(&presence->is_outdated, memory_order_relaxed);
 }
 
-static void set_flag(struct ph_cassandra_presence *presence, atomic_bool *flag, bool value)
+void ph_cassandra_presence_set_writes_derived(struct ph_cassandra_presence *presence, bool writes_derived)
 {
-    if (presence->session == NULL) {
+    if (presence->session == NULL ||
+        atomic_exchange(&presence->writes_derived, writes_derived) == writes_derived) {
         return;
     }
-    atomic_store(flag, value);
     pthread_mutex_lock(&presence->lock);
     const bool has_row = presence->has_row;
     pthread_mutex_unlock(&presence->lock);
@@ -177,16 +195,6 @@ static void set_flag(struct ph_cassandra_presence *presence, atomic_bool *flag, 
         atomic_store(&presence->due_us, 0);
         (void)ph_cassandra_presence_renew(presence);
     }
-}
-
-void ph_cassandra_presence_set_upgraded(struct ph_cassandra_presence *presence, bool is_upgraded)
-{
-    set_flag(presence, &presence->is_upgraded, is_upgraded);
-}
-
-void ph_cassandra_presence_set_reads_deletions(struct ph_cassandra_presence *presence)
-{
-    set_flag(presence, &presence->reads_deletions, true);
 }
 
 bool ph_cassandra_presence_offer(struct ph_cassandra_presence *presence, enum ph_cassandra_profile profile)
@@ -270,41 +278,38 @@ int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keysp
     return PH_OK;
 }
 
-int ph_cassandra_presence_laggards(struct ph_cql_session *session, const char *keyspace,
-                                   struct ph_cassandra_laggards *out_laggards, struct ph_error *err)
+int ph_cassandra_presence_check_alone(struct ph_cql_session *session, const char *keyspace,
+                                      const struct ph_uuid *own, struct ph_error *err)
+{
+    char names[128];
+    size_t count = 0;
+    PH_TRY(ph_cassandra_presence_list(session, keyspace, own, NULL, names, sizeof names, &count, err));
+    return count == 0
+               ? PH_OK
+               : ph_fail(
+                     err, PH_EBUSY,
+                     "keyspace %s is in use by %.80s: stop all servers and try again. A killed process stays listed "
+                     "for two minutes.",
+                     keyspace, names);
+}
+
+int ph_cassandra_presence_all_write_derived(struct ph_cql_session *session, const char *keyspace,
+                                            bool *out_do_all, struct ph_error *err)
 {
     char text[TEXT_BYTES];
     struct ph_cql_result *found = NULL;
-    *out_laggards = (struct ph_cassandra_laggards){0};
-    snprintf(text, sizeof text,
-             "SELECT executedOn, state, arguments, submittedFrom FROM %s.tasks WHERE kind = 'presence'",
-             keyspace);
-    int result = ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM, NULL, 0, &found, err);
-    for (size_t row = 0; result == PH_OK && row < ph_cql_result_row_count(found); row++) {
+    *out_do_all = false;
+    snprintf(text, sizeof text, "SELECT executedOn, state FROM %s.tasks WHERE kind = 'presence'", keyspace);
+    PH_TRY(ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM, NULL, 0, &found, err));
+    *out_do_all = true;
+    for (size_t row = 0; row < ph_cql_result_row_count(found); row++) {
         const uint8_t *ptr;
         size_t len;
-        if (!ph_cql_result_cell(found, row, 0, &ptr, &len)) {
-            continue;
+        if (ph_cql_result_cell(found, row, 0, &ptr, &len) &&
+            !ph_cassandra_cell_is(found, row, 1, WRITES_DERIVED)) {
+            *out_do_all = false;
         }
-        if (!ph_cassandra_cell_is(found, row, 2, KNOWS_HOLDS)) {
-            snprintf(out_laggards->without_holds, sizeof out_laggards->without_holds, "%.*s", (int)len,
-                     (const char *)ptr);
-        }
-        if (!ph_cassandra_cell_is(found, row, 3, READS_DELETIONS)) {
-            char *name = ph_cassandra_cell_is(found, row, 3, AWAITS_DELETIONS)
-                             ? out_laggards->awaits_deletions
-                             : out_laggards->without_deletions;
-            snprintf(name, sizeof out_laggards->without_deletions, "%.*s", (int)len, (const char *)ptr);
-        }
-        if (ph_cassandra_cell_is(found, row, 1, "upgraded")) {
-            continue;
-        }
-        const bool is_old = !ph_cassandra_cell_is(found, row, 1, "upgrading");
-        if (is_old || out_laggards->old_count == 0) {
-            snprintf(out_laggards->name, sizeof out_laggards->name, "%.*s", (int)len, (const char *)ptr);
-        }
-        *(is_old ? &out_laggards->old_count : &out_laggards->upgrading_count) += 1;
     }
     ph_cql_result_free(found);
-    return result;
+    return PH_OK;
 }

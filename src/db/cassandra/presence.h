@@ -31,6 +31,7 @@ struct ph_cassandra_presence {
     struct ph_cql_statement *remove;
     struct ph_uuid id;
     enum ph_cassandra_profile profile;
+    bool is_upgrading;
     char name[128];
     pthread_mutex_t lock;
     struct ph_cond is_answered;
@@ -38,15 +39,14 @@ struct ph_cassandra_presence {
     bool has_row;
     atomic_uint_fast64_t due_us; /* monotonic */
     atomic_bool is_outdated;
-    atomic_bool is_upgraded;
-    atomic_bool reads_deletions;
+    atomic_bool writes_derived;
 };
 
 /* IS_BRIEF: a command, whose row is written only if it takes longer than most do. Where the keyspace has no such table yet nothing is begun. */
 int ph_cassandra_presence_begin(struct ph_cassandra_presence *presence, struct ph_cql_session *session,
                                 const struct ph_cassandra_keyspace *keyspace, bool is_brief,
                                 const struct ph_log *log, struct ph_error *err) PH_MUST_USE;
-/* Cheap to call with every request. False: the keyspace has another profile now. */
+/* Cheap to call with every request. False: the keyspace has another profile or format now, or another process has finished this upgrade. */
 bool ph_cassandra_presence_renew(struct ph_cassandra_presence *presence);
 /* Says for some seconds that this process would close the keyspace for its change to PROFILE. True: that has begun. Blocks; what fails is
  * false. */
@@ -58,10 +58,8 @@ static inline int ph_cassandra_fail_outdated(struct ph_error *err)
                    "the keyspace's profile was changed after this process started: reload or "
                    "restart it with the new profile");
 }
-/* Reports in this process's row whether it writes all optional tables (db/optional.h). Does not wait. */
-void ph_cassandra_presence_set_upgraded(struct ph_cassandra_presence *presence, bool is_upgraded);
-/* The same for the tables that 0.2.0 lacks: this process now reads deletion records and writes the account index. */
-void ph_cassandra_presence_set_reads_deletions(struct ph_cassandra_presence *presence);
+/* Reports in this process's row whether it writes the derived tables (derived.h). Does not wait. */
+void ph_cassandra_presence_set_writes_derived(struct ph_cassandra_presence *presence, bool writes_derived);
 void ph_cassandra_presence_end(struct ph_cassandra_presence *presence);
 
 /* Those that live, "mx1 (1234), mx2 (5678)" as far as there is room, and how many; without OWN (NULL: none), and those that offer to follow to
@@ -70,17 +68,12 @@ int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keysp
                                const struct ph_uuid *own, const char *but_for, char *out_names, size_t size,
                                size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
-/* The live processes that do not write all optional tables. */
-struct ph_cassandra_laggards {
-    size_t old_count;           /* of an older release */
-    size_t upgrading_count;     /* have not noticed all tables yet */
-    char name[64];              /* of one of them, an older release if there is one */
-    char without_holds[64];     /* the name of any live process that ignores legal holds, or empty */
-    char without_deletions[64]; /* the same for a release that does not know deletion records */
-    char awaits_deletions[64];  /* the same for a process that has not noticed their table yet */
-};
-int ph_cassandra_presence_laggards(struct ph_cql_session *session, const char *keyspace,
-                                   struct ph_cassandra_laggards *out_laggards,
-                                   struct ph_error *err) PH_MUST_USE;
+/* Returns PH_EBUSY if any process but OWN (NULL: none) has the keyspace open. Needs a quorum in every datacenter, as the next does. */
+int ph_cassandra_presence_check_alone(struct ph_cql_session *session, const char *keyspace,
+                                      const struct ph_uuid *own, struct ph_error *err) PH_MUST_USE;
+
+/* Reads whether every live process writes the derived tables. */
+int ph_cassandra_presence_all_write_derived(struct ph_cql_session *session, const char *keyspace,
+                                            bool *out_do_all, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/local.h"
 #include "base/thread.h"
 #include "db/cassandra/agreement.h"
 #include "db/cassandra/presence.h"
@@ -22,10 +23,7 @@ static int check_change(const struct ph_cassandra_keyspace *keyspace,
                         const struct ph_cassandra_remembered *remembered, struct ph_error *err)
 {
     const char *name = keyspace->name;
-    if (!remembered->is_there) {
-        return ph_fail(err, PH_EINVALID,
-                       "keyspace %s has no recorded profile yet: run `posthouse schema upgrade` once", name);
-    }
+    PH_TRY(ph_cassandra_check_format(remembered, keyspace, err));
     /* Content lies in other tables, in another form. */
     if (remembered->is_shared != keyspace->is_shared) {
         return ph_fail(err, PH_EINVALID,
@@ -313,7 +311,7 @@ static int change_alone(const struct ph_cassandra_presence *own, const struct ph
     if (result == PH_OK) {
         result = call_away(own, keyspace->name, profile, 0, err);
     }
-    if (result == PH_OK && remembered.allows_deletions && remembered.profile != PH_CASSANDRA_LWT &&
+    if (result == PH_OK && !keyspace->is_shared && remembered.profile != PH_CASSANDRA_LWT &&
         keyspace->profile == PH_CASSANDRA_LWT) {
         result = refuse_deletions(session, keyspace->name, err);
     }

@@ -36,7 +36,7 @@ enum ph_replication_state ph_replication_compare(json_t *complete, json_t *actua
 
 struct ph_replication_report {
     enum ph_replication_state state;
-    bool is_recorded; /* false in a keyspace of an earlier release, until `schema upgrade` */
+    bool is_recorded; /* false until `schema create` or `schema upgrade` has run */
     char text[PH_CQL_ERROR_MAX];
 };
 

@@ -308,14 +308,13 @@ static int forget_index_states(const struct restoring *r)
     return result;
 }
 
-/* Snapshots of different nodes are not simultaneous, so derived tables may disagree with the messages. A new time of finalization
+/* Snapshots of different nodes are not simultaneous, so derived tables may disagree with the messages. A new time (db/derived.h)
  * invalidates every position in the change log, and with them the JMAP states and the stored counts. */
-static int distrust_derived_tables(const struct restoring *r, bool is_on_demand)
+static int distrust_derived_tables(const struct restoring *r)
 {
     const int result = forget_index_states(r);
-    return result == PH_OK
-               ? ph_cassandra_finalized_put(r->session, r->keyspace, r->now_us, is_on_demand, r->err)
-               : result;
+    return result == PH_OK ? ph_cassandra_derived_since_put(r->session, r->keyspace, r->now_us, r->err)
+                           : result;
 }
 
 static int leave_marker(const struct restoring *r)
@@ -353,8 +352,8 @@ int ph_cassandra_schema_restored(struct ph_cql_session *session, const struct ph
     ph_schema_findings_free(&findings);
     *out_mailboxes = 0;
     result = result == PH_OK ? leave_marker(&r) : result;
-    if (result == PH_OK && verified.finalized_us != 0) {
-        result = distrust_derived_tables(&r, verified.derived.is_on_demand);
+    if (result == PH_OK && !verified.is_shared) {
+        result = distrust_derived_tables(&r);
     }
     if (result == PH_OK && keyspace->profile == PH_CASSANDRA_LWT_FREE) {
         return PH_OK; /* nothing is counted */

@@ -10,10 +10,12 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "db/cassandra/agreement.h"
 #include "db/cassandra/replication.h"
+#include "db/format.h"
 
 /* ---- What is needed ---- */
 
@@ -23,10 +25,6 @@ enum {
     JAMES = PH_CASSANDRA_LWT_JAMES | PH_CASSANDRA_FREE_JAMES,
     ALL = OWN | JAMES,
     LWT_OWN = PH_CASSANDRA_LWT_OWN,
-    IS_FOR_SENDING = 1 << 16, /* no variant has this bit */
-    SENDING = ALL | IS_FOR_SENDING,
-    IS_OPTIONAL = 1 << 17, /* nor this one */
-    OPTIONAL = ALL | IS_OPTIONAL,
 };
 
 enum part_kind { TABLE, TYPE, PARTITION, CLUSTERING, STATIC, COLUMN, THEIRS, FIELD };
@@ -80,42 +78,14 @@ static const struct part *end_of(const struct part *head)
     return part;
 }
 
-/* Returns the table that the CQL TEXT uses, or NULL. */
-static const struct part *table_of(const char *text)
-{
-    static const char *const keywords[] = {"FROM", "INTO", "UPDATE"};
-    struct ph_bytes rest = ph_bytes_str(text);
-    struct ph_bytes table = {0};
-    for (struct ph_bytes word; table.len == 0 && (word = ph_bytes_next_word(&rest)).len > 0;) {
-        for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++) {
-            table = ph_bytes_eq(word, ph_bytes_str(keywords[i])) ? ph_bytes_next_word(&rest) : table;
-        }
-    }
-    for (const struct part *head = parts; head < parts + PART_COUNT; head = end_of(head)) {
-        if (ph_bytes_ieq(table, ph_bytes_str(head->name))) {
-            return head;
-        }
-    }
-    return NULL;
-}
-
-bool ph_cassandra_schema_is_for_sending(const char *text)
-{
-    const struct part *head = table_of(text);
-    return head != NULL && (head->where & IS_FOR_SENDING) != 0;
-}
-
-const char *ph_cassandra_schema_optional_table(const char *text)
-{
-    const struct part *head = table_of(text);
-    return head != NULL && (head->where & IS_OPTIONAL) != 0 ? head->name : NULL;
-}
-
 bool ph_cassandra_schema_has_table(const char *name)
 {
-    char text[80];
-    snprintf(text, sizeof text, "SELECT * FROM %.48s", name);
-    return table_of(text) != NULL;
+    for (const struct part *head = parts; head < parts + PART_COUNT; head = end_of(head)) {
+        if (ph_bytes_ieq(ph_bytes_str(name), ph_bytes_str(head->name))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- Statements ---- */
@@ -450,13 +420,8 @@ static void compare_all(const struct ph_cassandra_keyspace *keyspace, const stru
                         struct ph_schema_findings *findings)
 {
     for (const struct part *head = parts; head < parts + PART_COUNT; head = end_of(head)) {
-        size_t first = findings->count;
         if ((head->where & ph_cassandra_variant(keyspace)) != 0) {
             compare_owner(keyspace, presence, head, findings);
-        }
-        for (size_t i = first; i < findings->count; i++) {
-            findings->list[i].is_for_sending = (head->where & IS_FOR_SENDING) != 0;
-            findings->list[i].optional_table = (head->where & IS_OPTIONAL) != 0 ? head->name : NULL;
         }
     }
 }
@@ -525,15 +490,20 @@ static int check_agreement(struct ph_cql_session *session, struct ph_cassandra_k
     struct ph_error absent = {0};
     int result = ph_cassandra_remembered_read(session, keyspace->name, &remembered, &absent);
     *out_is_new = result == PH_EINVALID;
-    if (result == PH_EINVALID) {
-        return PH_OK; /* it is new, and has no settings */
-    }
-    if (result != PH_OK) {
+    if (result != PH_OK && !*out_is_new) {
         *err = absent;
         return result;
     }
     keyspace->has_old_keys = remembered.has_old_keys;
-    return remembered.is_there ? ph_cassandra_remembered_agree(&remembered, keyspace, err) : PH_OK;
+    if (remembered.is_there) {
+        return ph_cassandra_remembered_agree(&remembered, keyspace, err);
+    }
+    bool was_used = false;
+    PH_TRY(ph_cassandra_was_used(session, keyspace->name, &was_used, err));
+    return was_used ? ph_fail(err, PH_EINVALID,
+                              "keyspace %s has data, but no recorded format: " PH_DB_UPGRADE_ADVICE,
+                              keyspace->name)
+                    : PH_OK;
 }
 
 int ph_cassandra_schema_upgrade(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
@@ -593,26 +563,17 @@ int ph_cassandra_schema_verify(struct ph_cql_session *session, struct ph_cassand
         keyspace->has_old_keys = remembered.has_old_keys;
         keyspace->has_slash_separator = remembered.has_slash_separator;
         keyspace->is_encrypted = remembered.key_row.is_encrypted;
-        keyspace->finalized_us = remembered.finalized_us;
-        keyspace->allows_deletions = remembered.allows_deletions;
         keyspace->derived = remembered.derived;
     }
     int result = ph_cassandra_schema_check(session, keyspace, out_findings, err);
     if (result != PH_OK) {
         return result;
     }
-    size_t missing = 0;
-    const char *first = NULL;
-    for (size_t i = 0; i < out_findings->count; i++) {
-        if (ph_schema_finding_matters(&out_findings->list[i], keyspace) && missing++ == 0) {
-            first = out_findings->list[i].text;
-        }
-    }
-    if (missing > 0) {
+    if (out_findings->count > 0) {
         return ph_fail(err, PH_EINVALID,
                        "keyspace %s lacks %zu tables or columns (first: %.60s); list them with "
                        "`posthouse schema check`, add them with `posthouse schema upgrade`",
-                       keyspace->name, missing, first);
+                       keyspace->name, out_findings->count, out_findings->list[0].text);
     }
     return known == PH_OK ? ph_cassandra_remembered_agree(&remembered, keyspace, err) : known;
 }

@@ -17,10 +17,8 @@
 #include "db/cassandra/keyspace.h"
 
 struct ph_schema_finding {
-    const char *text;           /* "table pop3metadata: no column uidl" */
-    const char *statement;      /* what adds it; NULL: nothing can */
-    bool is_for_sending;        /* only a process that sends mail needs it */
-    const char *optional_table; /* the OPTIONAL table that it concerns (db/optional.h), or NULL */
+    const char *text;      /* "table pop3metadata: no column uidl" */
+    const char *statement; /* what adds it; NULL: nothing can */
 };
 struct ph_schema_findings {
     struct ph_schema_finding *list;
@@ -29,21 +27,10 @@ struct ph_schema_findings {
 };
 void ph_schema_findings_free(struct ph_schema_findings *findings);
 
-/* Whether FINDING keeps a process with these settings from starting. */
-static inline bool ph_schema_finding_matters(const struct ph_schema_finding *finding,
-                                             const struct ph_cassandra_keyspace *keyspace)
-{
-    return finding->optional_table == NULL && (!finding->is_for_sending || keyspace->is_sending);
-}
-
-/* Whether the CQL TEXT of a statement (db/cassandra/cql.h) uses a table that only sending needs. */
-bool ph_cassandra_schema_is_for_sending(const char *text);
-/* Returns the name of the OPTIONAL table that TEXT uses, or NULL. */
-const char *ph_cassandra_schema_optional_table(const char *text);
 /* Reports whether Posthouse creates the table NAME in some keyspace. Case does not matter. */
 bool ph_cassandra_schema_has_table(const char *name);
 
-/* Of the tables that KEYSPACE's variant needs, including those for sending. PH_EINVALID: there is no such keyspace. */
+/* Of the tables that KEYSPACE's variant needs. PH_EINVALID: there is no such keyspace. */
 int ph_cassandra_schema_check(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                               struct ph_schema_findings *out_findings, struct ph_error *err) PH_MUST_USE;
 
@@ -58,7 +45,7 @@ int ph_cassandra_schema_create(struct ph_cql_session *session, const struct ph_c
                                struct ph_schema_findings *out_done, struct ph_error *err) PH_MUST_USE;
 
 /* Adds what is missing, and remembers what KEYSPACE is, if nothing is remembered. OUT_DONE: what was found and done. PH_EINVALID:
- * something cannot be mended, or the keyspace is another, and nothing was done. Another profile is given to it by profile.h. */
+ * something cannot be mended, or the keyspace is another or has another format, and nothing was done. Another profile is given to it by profile.h. */
 int ph_cassandra_schema_upgrade(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                                 struct ph_schema_findings *out_done, struct ph_error *err) PH_MUST_USE;
 /* The first half of it. */
@@ -66,8 +53,7 @@ int ph_cassandra_schema_add(struct ph_cql_session *session, const struct ph_cass
                             struct ph_schema_findings *out_done, struct ph_error *err) PH_MUST_USE;
 
 /* For a start: everything is there, and the keyspace is what KEYSPACE says, which learns whether it has_old_keys. PH_EINVALID otherwise;
- * OUT_FINDINGS says what is missing, if that is it. PH_EUNAVAILABLE: it is being given another profile.
- * Unless KEYSPACE is_sending, the tables for sending may be missing: the result is then PH_OK, and OUT_FINDINGS lists them. */
+ * OUT_FINDINGS says what is missing, if that is it. PH_EUNAVAILABLE: it is being given another profile. */
 int ph_cassandra_schema_verify(struct ph_cql_session *session, struct ph_cassandra_keyspace *keyspace,
                                struct ph_schema_findings *out_findings, struct ph_error *err) PH_MUST_USE;
 

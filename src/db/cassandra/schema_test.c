@@ -13,6 +13,8 @@
 
 #include <cmocka.h>
 
+#include "db/format.h"
+
 static struct ph_error err;
 
 enum { RUN_RETRIES = 30 };
@@ -56,7 +58,8 @@ static int agree(struct ph_cassandra_remembered remembered, struct ph_cassandra_
 static void a_node_agrees_with_its_keyspace(void **state)
 {
     (void)state;
-    const struct ph_cassandra_remembered free_own = {.is_there = true, .profile = PH_CASSANDRA_LWT_FREE};
+    const struct ph_cassandra_remembered free_own = {
+        .is_there = true, .format = PH_DB_FORMAT, .profile = PH_CASSANDRA_LWT_FREE};
     const struct ph_cassandra_remembered nothing = {0};
     assert_int_equal(agree(free_own, (struct ph_cassandra_keyspace){.profile = PH_CASSANDRA_LWT_FREE}),
                      PH_OK);

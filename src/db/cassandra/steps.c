@@ -122,9 +122,6 @@ static void add_entry(struct ph_cassandra_run *run, unsigned entry_index, unsign
             continue;
         }
         const struct ph_cassandra_statement *statement = ph_cassandra_statement(prepared, id);
-        if ((role & INDEX) != 0 && statement == NULL) {
-            continue; /* the keyspace lacked the table when the plan began */
-        }
         if ((role & EACH) != 0 || (role == ROLE(INDEX_REMOVE) && (texts->roles & ROLE(EACH_READ)) != 0)) {
             add_each(run, entry_index, statement);
         } else if ((role & (LOOKS | INDEX)) == 0 ? is_wanted(statement, entry)

@@ -2,7 +2,7 @@
 #include "mailbox/changes/intent.h"
 
 #include "base/local.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "mailbox/background.h"
 #include "mailbox/changes/log-private.h"
 #include "mailbox/message/unfinished.h"

@@ -9,7 +9,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "db/cluster.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "mailbox/changes/log-private.h"
 #include "mailbox/hidden.h"
 
@@ -18,7 +18,7 @@ static const uint64_t OWNER_TTL_US = UINT64_C(3600) * 1000 * 1000;
 
 bool ph_change_log_is_written(const struct ph_mailboxes *mailboxes)
 {
-    return mailboxes->change_log != NULL && ph_db_has_table(mailboxes->db, "changelog");
+    return mailboxes->change_log != NULL;
 }
 
 bool ph_change_log_is_trusted(const struct ph_mailboxes *mailboxes)

@@ -7,7 +7,7 @@
 
 #include "account/lost_writes.h"
 #include "base/mem.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "mailbox/changes/log-private.h"
 #include "net/pool.h"
 
@@ -99,8 +99,8 @@ static int read_position(struct ph_mailboxes *mailboxes, struct ph_bytes owner, 
 {
     struct ph_change_log *log = mailboxes->change_log;
     const struct ph_uuid account = ph_change_log_account(owner);
-    /* `schema restored` finalizes the keyspace again, so that earlier positions no longer match. Nor do they after a late repair. */
-    const uint64_t seed = ph_db_finalized_us(mailboxes->db) - PH_DB_FINALIZED_AT_CREATION +
+    /* `schema restored` advances that time, so that earlier positions no longer match. Nor do they after a late repair. */
+    const uint64_t seed = ph_db_derived_since_us(mailboxes->db) - PH_DB_DERIVED_SINCE_CREATION +
                           ph_lost_writes_repaired_s(ph_mailboxes_account_states(mailboxes));
     const uint32_t account_hash = (uint32_t)XXH3_64bits_withSeed(account.b, sizeof account.b, seed);
     const uint64_t started_us = ph_change_log_now_us(log);

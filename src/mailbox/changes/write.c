@@ -6,7 +6,7 @@
  * reader must not see an entry before its change, so the entry is marked as done when the plan has ended.
  */
 #include "base/local.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "db/plan_notes.h"
 #include "db/statement_ids.h"
 #include "mailbox/changes/log-private.h"

@@ -5,7 +5,6 @@
 #include "account/records.h"
 #include "base/local.h"
 #include "db/cluster.h"
-#include "db/optional.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/cluster/reconcile-private.h"
@@ -100,7 +99,7 @@ static int find_uidl(struct ph_reconcile_round *round, const struct ph_reconcile
     int result = PH_OK;
     if (row->facts.is_in_maildrop) {
         result = ph_store_pop3_metadata_uidl(db, mailbox, &row->id, &round->arena, out_uidl, &cause);
-    } else if (ph_db_has_table(db, PH_UIDL_INDEX_TABLE)) {
+    } else {
         result = ph_store_uidl_index_find(db, mailbox, &row->id, &round->arena, out_uidl, &cause);
     }
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);

@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 
-#include "db/optional.h"
 #include "mailbox/background.h"
 #include "mailbox/view/views-private.h"
 
@@ -46,8 +45,7 @@ struct ph_view_list *ph_snapshot_load(struct ph_mailboxes *mailboxes, struct ph_
                                       struct ph_snapshot *out_snapshot)
 {
     struct ph_error ignored = {0};
-    if (!ph_db_has_table(mailboxes->db, PH_SNAPSHOT_TABLE) ||
-        ph_store_snapshot_get(mailboxes->db, &view->mailbox, out_snapshot, &ignored) != PH_OK ||
+    if (ph_store_snapshot_get(mailboxes->db, &view->mailbox, out_snapshot, &ignored) != PH_OK ||
         out_snapshot->modseq < first_modseq || out_snapshot->modseq > last_modseq ||
         out_snapshot->is_deferred != mailboxes->caps.assigns_uids_on_read ||
         is_expired(mailboxes, out_snapshot)) {
@@ -93,7 +91,7 @@ static void next_message(struct ph_message_viewed *out_message, uint32_t *out_ui
 void ph_snapshot_store(struct ph_mailboxes *mailboxes, struct ph_view *view, const struct ph_view_list *list,
                        struct ph_snapshot snapshot)
 {
-    if (!ph_db_has_table(mailboxes->db, PH_SNAPSHOT_TABLE) || is_expired(mailboxes, &snapshot)) {
+    if (is_expired(mailboxes, &snapshot)) {
         return;
     }
     struct storing storing = {view, ph_view_list_first(list), false};

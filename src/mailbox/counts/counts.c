@@ -6,15 +6,13 @@
 
 #include "base/local.h"
 #include "base/mem.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/counts/recounts.h"
 #include "mailbox/counts/resident.h"
 #include "mailbox/counts/scan.h"
 #include "mailbox/mailbox-private.h"
 #include "store/cluster/count_page.h"
-
-static const char TABLE[] = "countpages";
 
 /* Up to this size, summing the listings once a minute costs less than logging every change. */
 enum { SUMMED_MESSAGES_MAX = 5000 };
@@ -43,8 +41,7 @@ void ph_counts_free(struct ph_counts **counts)
 
 bool ph_counts_are_stored(struct ph_mailboxes *mailboxes)
 {
-    return !mailboxes->caps.sees_all_changes && ph_change_log_is_trusted(mailboxes) &&
-           ph_db_has_table(mailboxes->db, TABLE);
+    return !mailboxes->caps.sees_all_changes && ph_change_log_is_trusted(mailboxes);
 }
 
 /* ---- Stored counts ---- */

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "db/optional.h"
 #include "mailbox/deleter/deleter-private.h"
 
 enum {
@@ -176,7 +175,7 @@ bool ph_deleter_wants(struct ph_mailboxes *mailboxes, size_t count)
 {
     struct ph_deleter *deleter = mailboxes->deleter;
     if (count < PH_DELETER_MESSAGES_MIN || !ph_periodic_is_started(deleter->job) ||
-        !ph_db_allows_deletions(mailboxes->db) || !ph_store_has_deletions(mailboxes->db)) {
+        !ph_store_has_deletions(mailboxes->db)) {
         return false;
     }
     pthread_mutex_lock(&deleter->lock);

@@ -9,7 +9,7 @@
 
 #include "base/local.h"
 #include "base/mem.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "mailbox/email/email_index-private.h"
 #include "mailbox/email/index_builder.h"
 #include "mailbox/email/threads.h"
@@ -21,7 +21,7 @@ enum { PROMPT_MESSAGES_MAX = 1000 };
 
 static bool has_index(const struct ph_mailboxes *mailboxes)
 {
-    return !mailboxes->caps.has_unlogged_expunges && ph_store_email_index_exists(mailboxes->db);
+    return !mailboxes->caps.has_unlogged_expunges;
 }
 
 static bool has_triggers(const struct ph_mailboxes *mailboxes)
@@ -160,13 +160,13 @@ static int add_missing(struct build *build, const struct ph_roll *roll, const st
     return PH_OK;
 }
 
-/* Removes the entries of messages that an older release deleted. A later entry stays: its message may still be replicating. */
+/* Removes the entries of messages that were deleted while the index was not maintained. A later entry stays: its message may still be replicating. */
 static int remove_stale(struct build *build, const bool *is_needed, struct ph_error *err)
 {
-    const uint64_t finalized_us = ph_db_finalized_us(build->mailboxes->db);
+    const uint64_t since_us = ph_db_derived_since_us(build->mailboxes->db);
     for (size_t i = 0; i < build->stored.list.count; i++) {
         const struct ph_index_entry *entry = &build->stored.list.items[i];
-        if (!is_needed[i] && !entry->is_removed && entry->written_us < finalized_us) {
+        if (!is_needed[i] && !entry->is_removed && entry->written_us < since_us) {
             ph_store_email_index_remove_seen(&build->plan, entry);
             PH_TRY(flush_if_full(build, err));
         }
@@ -236,8 +236,9 @@ static int read_states(struct ph_mailboxes *mailboxes, const struct ph_mailbox *
 
 static bool is_complete(const struct ph_mailboxes *mailboxes, enum ph_index_state state)
 {
-    return state == PH_INDEX_COMPLETE || (state == PH_INDEX_NO_STATE && !has_triggers(mailboxes) &&
-                                          ph_db_finalized_us(mailboxes->db) == PH_DB_FINALIZED_AT_CREATION);
+    return state == PH_INDEX_COMPLETE ||
+           (state == PH_INDEX_NO_STATE && !has_triggers(mailboxes) &&
+            ph_db_derived_since_us(mailboxes->db) == PH_DB_DERIVED_SINCE_CREATION);
 }
 
 /* Builds the index of MAILBOX. With a BUDGET of messages that is too small for it, the background does. */

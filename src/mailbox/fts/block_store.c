@@ -43,11 +43,6 @@ void ph_block_store_fini(struct ph_block_store *store)
     ph_run_cache_free(&store->ids);
 }
 
-bool ph_block_store_is_ready(const struct ph_block_store *store)
-{
-    return store->file != NULL || ph_store_text_has_tables(store->mailboxes->db);
-}
-
 enum ph_block_kind ph_block_row_kind(const struct ph_text_block_row *row)
 {
     const uint8_t *tail = row->id.b + PH_UUID_BYTES - 3;

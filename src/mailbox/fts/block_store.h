@@ -24,8 +24,6 @@ struct ph_block_store {
 /* The caller then opens `file`, if the store is local. */
 void ph_block_store_init(struct ph_block_store *store, struct ph_mailboxes *mailboxes);
 void ph_block_store_fini(struct ph_block_store *store);
-/* False until `schema upgrade` has created the tables. */
-bool ph_block_store_is_ready(const struct ph_block_store *store);
 
 /* Returns the kind of a listed block, or PH_BLOCK_KINDS if its id has another mark or format. */
 enum ph_block_kind ph_block_row_kind(const struct ph_text_block_row *row);

@@ -64,7 +64,7 @@ struct ph_index_search {
 
 struct ph_index_search *ph_index_search_new(struct ph_mailboxes *mailboxes)
 {
-    if (mailboxes->texts == NULL || !ph_block_store_is_ready(ph_text_index_store(mailboxes->texts))) {
+    if (mailboxes->texts == NULL) {
         return NULL;
     }
     struct ph_index_search *search = ph_zalloc(sizeof *search);

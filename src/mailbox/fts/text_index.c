@@ -246,7 +246,7 @@ static void want(struct ph_text_index *index, const struct ph_uuid *mailbox, uns
 
 void ph_text_index_want(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, unsigned kinds)
 {
-    if (mailboxes->texts != NULL && ph_block_store_is_ready(&mailboxes->texts->store)) {
+    if (mailboxes->texts != NULL) {
         want(mailboxes->texts, mailbox, kinds, false);
     }
 }
@@ -277,7 +277,7 @@ void ph_text_index_count(struct ph_text_index *index, struct ph_text_index_stats
 {
     pthread_mutex_lock(&index->lock);
     *out_stats = (struct ph_text_index_stats){
-        .is_on = ph_block_store_is_ready(&index->store),
+        .is_on = true,
         .mailboxes = is_local(index) ? index->indexed.count : 0,
         .waiting = index->queues[FAST].jobs.count + (is_local(index) ? index->queues[SLOW].jobs.count : 0) +
                    (index->is_working || index->is_renewing || index->is_unsettled ? 1U : 0U),
@@ -363,9 +363,6 @@ static int run_pass(struct ph_text_index *index, struct job *job, struct ph_bloc
                     struct ph_error *err)
 {
     struct ph_text_file *file = index->store.file;
-    if (!ph_block_store_is_ready(&index->store)) {
-        return PH_OK;
-    }
     if (!job->is_update) {
         return ph_block_pass_remove(pass, job->expunged.items, job->expunged.count, err);
     }

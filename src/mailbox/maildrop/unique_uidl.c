@@ -1,29 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The first import into a mailbox builds its UIDL index from one listing of the maildrop. Only imports and repairs read the index,
- * so expunges leave it alone. Without the table, the plan's statement scans the maildrop instead.
+ * so expunges leave it alone.
  */
 #include "mailbox/maildrop/unique_uidl.h"
 
 #include <stdlib.h>
 
 #include "db/ahead.h"
-#include "db/optional.h"
 #include "mailbox/mailbox-private.h"
 #include "store/cluster/uidl_index.h"
 #include "store/message/pop3_metadata.h"
 
 enum {
     COMPLETE_SECONDS = 30 * 86400,
-    /* Until the keyspace is finalized, an older release may import UIDLs without indexing them. */
-    UNTRUSTED_SECONDS = 600,
     HINTS_PER_PLAN = 1000,
 };
 
 /* Writes the hints from position FIRST on, one plan's worth. The last plan marks the index complete. */
 static int write_hints(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_pop3_entry *entries,
-                       const struct ph_pop3_uidls *uidls, size_t first, unsigned complete_seconds,
-                       struct ph_error *err)
+                       const struct ph_pop3_uidls *uidls, size_t first, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -35,7 +31,7 @@ static int write_hints(struct ph_db *db, const struct ph_uuid *mailbox, const st
                                 &entries[uidl->entry].message_id);
     }
     if (first + HINTS_PER_PLAN > uidls->count) {
-        ph_store_uidl_index_mark_complete(&plan, mailbox, complete_seconds);
+        ph_store_uidl_index_mark_complete(&plan, mailbox, COMPLETE_SECONDS);
     }
     int result = ph_db_apply(db, &plan, err);
     ph_arena_fini(&arena);
@@ -44,14 +40,12 @@ static int write_hints(struct ph_db *db, const struct ph_uuid *mailbox, const st
 
 static int build_index(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, struct ph_error *err)
 {
-    const unsigned seconds =
-        ph_db_trusts_table(mailboxes->db, PH_UIDL_INDEX_TABLE) ? COMPLETE_SECONDS : UNTRUSTED_SECONDS;
     struct ph_pop3_entry *entries = NULL;
     struct ph_pop3_uidls uidls = {0};
     size_t count = 0;
     int result = ph_listing_read(mailboxes, mailbox, SIZE_MAX, &entries, &count, &uidls, NULL, err);
     for (size_t first = 0; result == PH_OK && first <= uidls.count; first += HINTS_PER_PLAN) {
-        result = write_hints(mailboxes->db, mailbox, entries, &uidls, first, seconds, err);
+        result = write_hints(mailboxes->db, mailbox, entries, &uidls, first, err);
     }
     ph_pop3_uidls_free(&uidls);
     free(entries);
@@ -71,15 +65,10 @@ static int get_hint(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbo
     return result;
 }
 
-static bool has_index(const struct ph_mailboxes *mailboxes)
-{
-    return mailboxes->caps.has_remote_reads && ph_db_has_table(mailboxes->db, PH_UIDL_INDEX_TABLE);
-}
-
 int ph_unique_uidl_read_ahead(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                               const struct ph_bytes *uidls, size_t count, struct ph_error *err)
 {
-    if (count < 2 || !has_index(mailboxes)) {
+    if (count < 2 || !mailboxes->caps.has_remote_reads) {
         return PH_OK;
     }
     struct ph_uidl_hint hint;
@@ -115,7 +104,7 @@ static int is_in_use(struct ph_mailboxes *mailboxes, const struct ph_message_row
 int ph_unique_uidl_check(struct ph_mailboxes *mailboxes, struct ph_message_row *row, struct ph_plan *plan,
                          struct ph_error *err)
 {
-    if (row->kept == NULL || row->kept->uidl.len == 0 || !has_index(mailboxes)) {
+    if (row->kept == NULL || row->kept->uidl.len == 0 || !mailboxes->caps.has_remote_reads) {
         return PH_OK;
     }
     bool is_used = ph_store_uidl_index_is_planned(plan, &row->mailbox_id, row->kept->uidl);

@@ -7,7 +7,6 @@
  */
 #include <sys/eventfd.h>
 
-#include "db/optional.h"
 #include "mailbox/notify/notifier-private.h"
 
 enum {
@@ -16,11 +15,6 @@ enum {
     EARLY_READ_US = 500000, /* between reads that datagrams ask for; those need not be authentic */
 };
 static const uint64_t SECOND_US = 1000000;
-
-static bool has_table(const struct ph_notifier *notifier)
-{
-    return ph_db_has_table(notifier->mailboxes->db, "clusternode");
-}
 
 /* Replaces *LAST by ERR, and logs the first of a series of failures. */
 static void note_result(const struct ph_notifier *notifier, struct ph_error *last, const struct ph_error *err)
@@ -39,11 +33,9 @@ static void write_row(struct ph_notifier *notifier, unsigned ttl_seconds)
     struct ph_notifier_members *members = &notifier->members;
     struct ph_error err = {0};
     members->write_us = ph_now_us() + (PH_NODE_RENEW_SECONDS * SECOND_US);
-    if (has_table(notifier)) {
-        members->row.heartbeat++;
-        err.code = ph_store_node_put(notifier->mailboxes->db, &members->row, ttl_seconds, &err);
-        note_result(notifier, &members->write_error, &err);
-    }
+    members->row.heartbeat++;
+    err.code = ph_store_node_put(notifier->mailboxes->db, &members->row, ttl_seconds, &err);
+    note_result(notifier, &members->write_error, &err);
 }
 
 static void read_list(struct ph_notifier *notifier)
@@ -51,9 +43,6 @@ static void read_list(struct ph_notifier *notifier)
     struct ph_error err = {0};
     ph_node_rows rows = {0};
     notifier->members.read_us = ph_now_us();
-    if (!has_table(notifier)) {
-        return;
-    }
     err.code = ph_store_node_list(notifier->mailboxes->db, &rows, &err);
     note_result(notifier, &notifier->members.read_error, &err);
     if (err.code == PH_OK) {

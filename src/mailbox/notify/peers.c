@@ -8,7 +8,6 @@
  */
 #include <stdio.h>
 
-#include "db/optional.h"
 #include "mailbox/notify/notifier-private.h"
 
 enum { REMEMBERED_MAX = 512 };
@@ -153,7 +152,7 @@ static bool evaluate_peer(struct ph_notifier *notifier, struct ph_notifier_peer 
 void ph_notifier_evaluate(struct ph_notifier *notifier, uint64_t now_us)
 {
     bool is_complete = notifier->listed_us != 0 && now_us - notifier->listed_us < LIST_AGE_US &&
-                       !notifier->has_silent_writer && ph_db_finalized_us(notifier->mailboxes->db) != 0;
+                       !notifier->has_silent_writer && !notifier->mailboxes->caps.has_foreign_writers;
     for (size_t i = 0; i < notifier->peers.count; i++) {
         is_complete = evaluate_peer(notifier, &notifier->peers.items[i], now_us) && is_complete;
     }

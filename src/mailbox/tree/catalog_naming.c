@@ -15,7 +15,7 @@
 #include "account/identity.h"
 #include "base/local.h"
 #include "db/cluster.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/retired_ids.h"
@@ -76,21 +76,21 @@ int ph_mailbox_choose_id(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *
     return choose_id(mailboxes, row, &origin, err);
 }
 
-/* James and 65c5c32 do not retire ids, so with them a mailbox that is created again would repeat its UIDVALIDITY. */
+/* James does not retire ids, so with it a mailbox that is created again would repeat its UIDVALIDITY. */
 bool ph_mailbox_has_agreed_uid_validity(const struct ph_mailboxes *mailboxes, struct ph_bytes user)
 {
-    return mailboxes->caps.has_catalog && !ph_hidden_is(user) && ph_db_finalized_us(mailboxes->db) != 0;
+    return mailboxes->caps.has_catalog && !ph_hidden_is(user) && !mailboxes->caps.has_foreign_writers;
 }
 
-/* A restore finalizes the keyspace again, and clients may know any value up to that time. So the hash then picks a later one. Its range
+/* Clients may know any value up to ph_db_derived_since_us, which a restore advances. So the hash picks a later one. Its range
  * grows eightfold whenever the clock allows it, and two creations disagree only if such a step falls between them. */
 static uint32_t hash_uid_validity(const struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                                   int64_t created_us)
 {
     enum { LEAD_SECONDS = 60, FIRST_RANGE = 64, GROWTH = 8 };
-    const uint64_t finalized_us = ph_db_finalized_us(mailboxes->db);
-    const bool has_floor = finalized_us != 0 && finalized_us != PH_DB_FINALIZED_AT_CREATION;
-    const uint64_t floor_s = has_floor ? (finalized_us / 1000000) + LEAD_SECONDS : 0;
+    const uint64_t since_us = ph_db_derived_since_us(mailboxes->db);
+    const bool has_floor = since_us != 0 && since_us != PH_DB_DERIVED_SINCE_CREATION;
+    const uint64_t floor_s = has_floor ? (since_us / 1000000) + LEAD_SECONDS : 0;
     uint64_t range = has_floor ? FIRST_RANGE : HASHED_UID_VALIDITY_MAX;
     while (has_floor && floor_s + (range * GROWTH) < (uint64_t)ph_real_seconds(mailboxes->clock)) {
         range *= GROWTH;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Removes the data that optional Cassandra tables derive from one mailbox: its UIDL index, full-text index and view snapshot.
+ * Removes the data that Cassandra tables derive from one mailbox: its UIDL index, full-text index and view snapshot.
  */
 #ifndef PH_MAILBOX_TREE_DERIVED_H
 #define PH_MAILBOX_TREE_DERIVED_H

@@ -2,7 +2,6 @@
 #include "mailbox/user/devices.h"
 
 #include "account/records.h"
-#include "db/optional.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/move-private.h"
 #include "store/cluster/node_list.h"
@@ -55,7 +54,7 @@ int ph_devices_list_users(struct ph_mailboxes *mailboxes, int (*each)(struct ph_
 int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct ph_bytes user, void *ctx),
                             void *ctx, struct ph_error *err)
 {
-    return !mailboxes->caps.sees_all_changes && ph_db_trusts_table(mailboxes->db, "clusternode")
+    return !mailboxes->caps.sees_all_changes
                ? ph_store_push_notice_list(mailboxes->db, each, ctx, err)
                : ph_fail(err, PH_ENOTFOUND, "changes of push subscriptions are not recorded");
 }
@@ -63,7 +62,7 @@ int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct p
 /* Precedes the change, so that a failure leaves nothing unrecorded. Servers act on a record repeatedly until it expires. */
 static int record_change(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
 {
-    if (mailboxes->caps.sees_all_changes || !ph_db_has_table(mailboxes->db, "clusternode")) {
+    if (mailboxes->caps.sees_all_changes) {
         return PH_OK;
     }
     const struct ph_uuid id = ph_uuid_gen_next(mailboxes->ids);

@@ -14,7 +14,7 @@
 #include <openssl/sha.h>
 
 #include "base/hash.h"
-#include "db/optional.h"
+#include "db/derived.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/hidden.h"
 #include "migrate/store/changes.h"

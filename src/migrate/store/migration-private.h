@@ -183,8 +183,6 @@ struct ph_table {
     ph_stmt_id remove_stmt;
     const char *remove_fields;
     void (*remove)(const struct ph_uuid *mailbox, const struct ph_value *row, struct ph_plan *plan);
-    bool is_optional;    /* a keyspace may lack it */
-    bool is_for_sending; /* the same */
     bool only_adds;      /* rows that only the target has stay */
     bool is_bookkeeping; /* a store without accounts may have rows */
 };

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a table as a list of records, and makes the target's table equal to the source's. */
 #include "base/local.h"
-#include "db/optional.h"
-#include "db/sending.h"
 #include "db/trusted_date.h"
 #include "migrate/store/selection.h"
 
@@ -57,11 +55,6 @@ int ph_table_scan(const struct ph_table *table, const struct ph_table_reading *r
 
 int ph_table_read(const struct ph_table *table, const struct ph_table_reading *reading)
 {
-    const struct ph_db *db = reading->store->db;
-    if ((table->is_optional && !ph_db_has_table(db, table->name)) ||
-        (table->is_for_sending && !ph_db_has_sending_tables(db))) {
-        return PH_OK;
-    }
     if (reading->key != NULL && table->read_key != NULL) {
         PH_TRY(table->read_key(reading));
     } else {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The life cycle and the jobs of the Cassandra journal. */
 #include "base/mem.h"
-#include "db/sending.h"
 #include "queue/cassandra/journal-private.h"
 
 enum {
@@ -184,13 +183,8 @@ static struct ph_periodic *new_job(struct ph_lane_journal *journal, const char *
                                                          .log = journal->options->log});
 }
 
-int ph_cassandra_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,
-                              struct ph_journal **out_journal, struct ph_error *err)
+struct ph_journal *ph_cassandra_journal_new(struct ph_queue *queue, const struct ph_queue_options *options)
 {
-    if (!ph_db_has_sending_tables(options->db)) {
-        return ph_fail(err, PH_ENOTFOUND,
-                       "the keyspace lacks the tables for sending mail: run `posthouse schema upgrade`");
-    }
     const unsigned seconds = options->takeover_seconds;
     const unsigned tick_ms = seconds * 1000 / TICKS_PER_TAKEOVER_MIN;
     struct ph_lane_journal *journal = ph_alloc(sizeof *journal);
@@ -207,6 +201,5 @@ int ph_cassandra_journal_open(struct ph_queue *queue, const struct ph_queue_opti
     journal->requests = new_job(journal, "queue-requests", ph_lane_requests_step);
     pthread_mutex_init(&journal->lock, NULL);
     pthread_mutex_init(&journal->opening, NULL);
-    *out_journal = &journal->base;
-    return PH_OK;
+    return &journal->base;
 }

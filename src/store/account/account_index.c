@@ -3,14 +3,13 @@
 #include "store/account/account_index.h"
 
 #include "base/local.h"
-#include "db/optional.h"
 #include "db/statement_ids.h"
 
 enum { PARAMS_MAX = 3, VERIFY_READS_MAX = 256, FILL_ROWS_MAX = 256 };
 
 static bool is_maintained(const struct ph_db *db)
 {
-    return ph_db_allows_deletions(db) && ph_db_has_table(db, PH_DB_ACCOUNT_INDEX_TABLE);
+    return !ph_db_traits(db)->is_local && !ph_db_traits(db)->is_shared;
 }
 
 /* ---- Reading ---- */

@@ -42,8 +42,8 @@ typedef struct ph_db_read ph_index_check(const struct ph_index_entry *entry, str
 int ph_store_index_verify(struct ph_db *db, ph_index_check *check, struct ph_index_entries *entries,
                           struct ph_error *err) PH_MUST_USE;
 
-/* Adds the entries of all users, mappings and tokens, and then marks the index as complete. Every process must write the index by
- * now (ph_db_allows_deletions); otherwise this does nothing. It needs a quorum in every datacenter, and can be repeated. */
+/* Adds the entries of all users, mappings and tokens, and then marks the index as complete. Does nothing on SQLite and in a keyspace
+ * shared with James. It needs a quorum in every datacenter, and can be repeated. */
 int ph_store_index_fill(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The table acmeState: JSON texts by kind and name (acme/state.h). It is optional on Cassandra, where the last write wins.
+ * The table acmeState: JSON texts by kind and name (acme/state.h). On Cassandra the last write wins.
  */
 #ifndef PH_STORE_ACME_STATE_H
 #define PH_STORE_ACME_STATE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * appPassword(user; name; hash, protocols, created, last_used): see auth/credential/app_passwords.h. The table is optional on Cassandra.
+ * appPassword(user; name; hash, protocols, created, last_used): see auth/credential/app_passwords.h.
  */
 #ifndef PH_STORE_APP_PASSWORD_H
 #define PH_STORE_APP_PASSWORD_H

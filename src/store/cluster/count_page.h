@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * countpages, account / page: the rows in which an account's message counts are stored (mailbox/counts/snapshot.h).
- * Rows are read only by their full key, so no read meets the tombstones of other rows. Cassandra only; the table is optional.
+ * Rows are read only by their full key, so no read meets the tombstones of other rows. Cassandra only.
  */
 #ifndef PH_STORE_COUNT_PAGE_H
 #define PH_STORE_COUNT_PAGE_H

@@ -7,7 +7,6 @@
 
 #include "base/local.h"
 #include "base/mem.h"
-#include "db/optional.h"
 #include "db/statement_ids.h"
 
 enum { KEY_BYTES = 8, ITEM_BYTES = KEY_BYTES + PH_UUID_BYTES, DONE_TTL_SECONDS = 120 };
@@ -17,8 +16,7 @@ static _Thread_local const struct ph_uuid *revealed;
 bool ph_store_has_deletions(const struct ph_db *db)
 {
     const struct ph_db_traits *traits = ph_db_traits(db);
-    return !traits->is_local && !traits->is_shared && !traits->has_conditions &&
-           ph_db_has_table(db, PH_DB_DELETIONS_TABLE);
+    return !traits->is_local && !traits->is_shared && !traits->has_conditions;
 }
 
 /* ---- Items ---- */

@@ -6,7 +6,7 @@
  * in the last seconds without being a server. The row of a crashed server remains for PH_NODE_TTL_SECONDS. Servers of the first
  * release and Apache James are not listed. Kind 'push' names the users whose push subscriptions changed recently.
  *
- * The table is optional (db/optional.h) and exists only on Cassandra: without it, statements fail with PH_EINVALID.
+ * The table exists only on Cassandra.
  * Threads: any. Blocking: yes.
  */
 #ifndef PH_STORE_NODE_LIST_H

@@ -2,13 +2,7 @@
 #include "store/cluster/text_block.h"
 
 #include "base/array.h"
-#include "db/optional.h"
 #include "db/statement_ids.h"
-
-bool ph_store_text_has_tables(const struct ph_db *db)
-{
-    return ph_db_has_table(db, "textindex") && ph_db_has_table(db, "textblock");
-}
 
 static uint64_t number_at(const struct ph_rows *rows, unsigned column)
 {

@@ -6,15 +6,13 @@
  *     textindex(mailboxId / block -> messages, bytes, ids)    the blocks of a mailbox, and the message ids in each
  *
  * A block is listed before it is written and unlisted after it is deleted, so a listed block may be missing. All rows expire
- * after 90 days. Both tables are optional (db/optional.h).
+ * after 90 days.
  */
 #ifndef PH_STORE_TEXT_BLOCK_H
 #define PH_STORE_TEXT_BLOCK_H
 
 #include "db/db.h"
 #include "db/text_index.h"
-
-bool ph_store_text_has_tables(const struct ph_db *db);
 
 /* Lists the blocks of MAILBOX, oldest first. The result is allocated in ARENA. */
 int ph_store_text_blocks_list(struct ph_db *db, const struct ph_uuid *mailbox, bool wants_ids,

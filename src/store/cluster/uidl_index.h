@@ -3,14 +3,12 @@
  * pop3uidl(mailboxId / uidl -> messageId): finds the message that has an imported UIDL without scanning the maildrop.
  *
  * A row is a hint. It outlives its message, so the caller confirms it in pop3metadata. The row with the empty UIDL states that
- * the index of the mailbox is complete; only that one expires. The table is optional (db/optional.h).
+ * the index of the mailbox is complete; only that one expires.
  */
 #ifndef PH_STORE_UIDL_INDEX_H
 #define PH_STORE_UIDL_INDEX_H
 
 #include "db/db.h"
-
-#define PH_UIDL_INDEX_TABLE "pop3uidl"
 
 struct ph_uidl_hint {
     bool is_complete; /* without a hint, no message has the UIDL */

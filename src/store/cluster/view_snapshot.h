@@ -4,8 +4,7 @@
  *
  * Part 0 is the header. Each further part is one checksummed zstd frame with the snapshot's id and up to
  * PH_SNAPSHOT_PART_MESSAGES messages, by UID: the row's key (8 bytes, little-endian) and an entry of store/mailbox/index_entries.h.
- * A reader rejects a part of another snapshot, so writers need no coordination. Rows expire after PH_SNAPSHOT_DAYS. The table
- * is optional (db/optional.h).
+ * A reader rejects a part of another snapshot, so writers need no coordination. Rows expire after PH_SNAPSHOT_DAYS.
  */
 #ifndef PH_STORE_VIEW_SNAPSHOT_H
 #define PH_STORE_VIEW_SNAPSHOT_H
@@ -13,7 +12,6 @@
 #include "base/buf.h"
 #include "store/message/view.h"
 
-#define PH_SNAPSHOT_TABLE "viewsnapshot"
 enum { PH_SNAPSHOT_PART_MESSAGES = 4096, PH_SNAPSHOT_DAYS = 7 };
 
 struct ph_snapshot {

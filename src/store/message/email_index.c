@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/message/email_index.h"
 
-#include "db/optional.h"
 #include "db/statement_ids.h"
 
 /* The lowest TimeUUID. No message has it. */
@@ -10,12 +9,6 @@ static const struct ph_uuid lowest_id = {.b = {[6] = 0x10, [8] = 0x80}};
 struct ph_index_entry ph_index_position(const struct ph_uuid *mailbox, int64_t date_ms)
 {
     return (struct ph_index_entry){.mailbox = *mailbox, .date_ms = date_ms, .id = lowest_id};
-}
-
-bool ph_store_email_index_exists(const struct ph_db *db)
-{
-    return ph_db_has_table(db, "emailbydate") && ph_db_has_table(db, "emailbythread") &&
-           ph_db_has_table(db, "emailindexstate");
 }
 
 struct ph_db_read ph_store_email_index_page(const struct ph_index_entry *from, bool is_descending,

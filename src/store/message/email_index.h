@@ -29,9 +29,6 @@ static inline bool ph_index_entry_has_thread(const struct ph_index_entry *entry)
 /* Returns a position before every entry with this date. */
 struct ph_index_entry ph_index_position(const struct ph_uuid *mailbox, int64_t date_ms);
 
-/* Reports whether the tables exist. */
-bool ph_store_email_index_exists(const struct ph_db *db);
-
 /* ---- Reading: each function fills PARAMS and returns a read for ph_db_query_each ---- */
 
 /* Up to LIMIT entries of FROM's mailbox that follow FROM in the given direction. */

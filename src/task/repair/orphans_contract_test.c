@@ -12,7 +12,6 @@
 
 #include <cmocka.h>
 
-#include "db/optional.h"
 #include "db/statement_ids.h"
 #include "mailbox/test_mail.h"
 
@@ -163,10 +162,10 @@ static void a_store_that_needs_none_says_so(void **state)
 
 /* ---- Where it can ---- */
 
-/* In S3, header and body are an object each until the keyspace is finalized. */
+/* In James's layout in S3, header and body are an object each. */
 static unsigned blobs_of_a_message(const struct fixture *f)
 {
-    return ph_test_mail_is_in_s3(&f->mail) && ph_db_finalized_us(f->mail.store.db) == 0 ? 2 : 1;
+    return ph_test_mail_is_in_s3(&f->mail) && ph_db_traits(f->mail.store.db)->is_shared ? 2 : 1;
 }
 
 static void what_a_message_refers_to_stays(void **state)

@@ -3,7 +3,6 @@
 
 #include "base/future.h"
 #include "base/local.h"
-#include "db/optional.h"
 #include "store/cluster/node_list.h"
 #include "task/repair/repair.h"
 
@@ -37,9 +36,7 @@ json_t *ph_scrub_part_arguments(const struct ph_scrub_part *part)
 unsigned ph_scrub_part_count(struct ph_db *db, const char *operation)
 {
     const struct ph_repair *repair = ph_repair_find(operation);
-    /* A server of an older release would take a part without knowing its range. */
-    const bool is_upgrading = ph_db_finalized_us(db) == 0 && !ph_db_traits(db)->is_shared;
-    if (repair == NULL || !repair->resumes_by_token || is_upgrading) {
+    if (repair == NULL || !repair->resumes_by_token) {
         return 1;
     }
     PH_LOCAL_HEAP ph_node_rows nodes = {0};

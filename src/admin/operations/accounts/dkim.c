@@ -8,7 +8,6 @@
 #include "admin/operations/functions.h"
 #include "base/local.h"
 #include "base/mem.h"
-#include "db/sending.h"
 #include "delivery/outcome.h"
 #include "delivery/outgoing/sending.h"
 #include "dns/dns.h"
@@ -173,10 +172,7 @@ int ph_op_dkim_provide(struct ph_operation *op)
         return result;
     }
     result = ph_dkim_keys_read(op->admin->db, domain, &keys, op->err);
-    if (result == PH_EINVALID && !ph_db_has_sending_tables(op->admin->db)) {
-        ph_op_warn(op, "the domain has no DKIM key: run `posthouse schema upgrade`, then repeat the command");
-        result = PH_OK;
-    } else if (result == PH_OK && keys.count == 0) {
+    if (result == PH_OK && keys.count == 0) {
         result = ph_dkim_key_generate(PH_DKIM_RSA, &key, op->err);
         result = result == PH_OK ? change_keys(op, add_first_key, key) : result;
     }
@@ -302,18 +298,9 @@ int ph_op_dkim_remove(struct ph_operation *op)
     return change_keys(op, remove_key, NULL);
 }
 
-void ph_op_dkim_forget_domain(struct ph_operation *op, struct ph_bytes domain)
+void ph_op_dkim_forget_domain(struct ph_operation *op)
 {
     ph_signer_begin_change(op->admin->signer);
-    if (!ph_db_has_sending_tables(op->admin->db)) {
-        /* ph_domain_remove skipped the table, which may have been added since the start. */
-        struct ph_plan plan;
-        struct ph_error missing = {0};
-        ph_plan_init(&plan, &op->arena);
-        ph_store_dkim_key_remove_domain(&plan, domain);
-        const int result = ph_db_apply(op->admin->db, &plan, &missing);
-        (void)result;
-    }
     ph_signer_end_change(op->admin->signer);
 }
 
@@ -355,10 +342,6 @@ static int collect_keys(struct ph_operation *op, struct ph_bytes domain, json_t 
         }
     }
     ph_dkim_keys_fini(&keys);
-    if (result == PH_EINVALID && !ph_db_has_sending_tables(op->admin->db)) {
-        *op->err = (struct ph_error){0};
-        return PH_OK;
-    }
     return result;
 }
 

@@ -241,7 +241,7 @@ static int remove_domain(struct removal *r)
     if (result != PH_OK) {
         return result == PH_EBUSY ? refuse_users(r) : result;
     }
-    ph_op_dkim_forget_domain(r->op, r->domain);
+    ph_op_dkim_forget_domain(r->op);
     return remove_settings(r);
 }
 

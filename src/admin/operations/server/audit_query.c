@@ -204,11 +204,6 @@ int ph_op_audit(struct ph_operation *op)
     if (op->admin->audit == NULL || ph_audit_days(op->admin->audit) == 0) {
         return ph_fail(op->err, PH_EINVALID, "the audit log is not stored: set audit.days");
     }
-    if (!ph_store_audit_exists(op->admin->db)) {
-        return ph_fail(
-            op->err, PH_EINVALID,
-            "the keyspace has no audit log: run `posthouse schema upgrade` and restart the servers");
-    }
     struct query query = {.op = op};
     struct ph_audit_walk walk = {.each = take_record, .ctx = &query};
     PH_TRY(read_filters(op, &query));

@@ -4,7 +4,6 @@
 #include "acme/x509.h"
 #include "admin/operations/functions.h"
 #include "base/local.h"
-#include "db/optional.h"
 
 static json_t *date_or_null(const json_t *row, const char *key)
 {
@@ -32,8 +31,7 @@ static int select_rows(struct ph_operation *op, json_t **out_rows)
     PH_TRY(ph_op_text_or(op, "name", text, &text));
     int result = PH_OK;
     if (text.len == 0) {
-        result = ph_acme_state_list(op->admin->db, PH_ACME_CERTIFICATE, out_rows, op->err);
-        return result == PH_EINVALID && !ph_db_has_table(op->admin->db, "acmestate") ? PH_OK : result;
+        return ph_acme_state_list(op->admin->db, PH_ACME_CERTIFICATE, out_rows, op->err);
     }
     char *name = ph_arena_strdup(&op->arena, text);
     for (char *at = name; *at != '\0'; at++) {
