@@ -6,15 +6,8 @@
 #     posthouse check-config        validates this file after a manual change
 #     systemctl restart posthouse   or: service posthouse restart
 
-data_dir: /var/lib/posthouse
 # System user that the server switches to when started as root.
 user: posthouse
-
-mailboxes:
-  # Hierarchy separator. It is recorded when the store is created; an existing store keeps its own.
-  separator: "/"
-  # Created and subscribed at each account's first IMAP or JMAP login.
-  defaults: [Drafts, Sent, Junk, Trash, Archive]
 
 listeners:
   # Mail from another mail server on this machine. Postfix needs other settings: see docs/tasks/routing.md in /usr/share/doc/posthouse.

@@ -5,20 +5,8 @@
 # Host name used in greetings and Received fields. Default: the machine's host name.
 hostname: mx.example.org
 
-# Holds the database, messages and admin socket. Only the server's user can access it.
-data_dir: /var/lib/posthouse
-
 # System user that the server switches to after binding its ports, when started as root.
 user: posthouse
-
-# format: kv or json. level: debug, info, warning or error. A reload applies a new level.
-log: {format: kv, level: info}
-
-mailboxes:
-  # Hierarchy separator. It is recorded when the store is created; an existing store keeps its own.
-  separator: "/"
-  # Created and subscribed at each account's first IMAP or JMAP login.
-  defaults: [Drafts, Sent, Junk, Trash, Archive]
 
 listeners:
   # Mail from other servers.
@@ -42,37 +30,20 @@ tls:
   certificates:
     - certificate: /etc/posthouse/tls/mx.example.org.pem
       key: /etc/posthouse/tls/mx.example.org.key
-  min_version: "1.2"
 
 # direct delivers to each recipient's MX, and needs outgoing port 25. The others are relay and off: see docs/tasks/sending.md.
 outbound:
   mode: direct
 
-# Checks of incoming mail (docs/tasks/filtering.md). An action is mark, junk, defer or reject.
-sender_auth:
-  spf: true
-  dkim: true
-  dmarc: true
-  trusted_networks: ["127.0.0.0/8", "::1"]
+# Mail from gateways and backup MX hosts must not be checked with SPF and DMARC (docs/tasks/filtering.md).
+# sender_auth: {trusted_networks: ["127.0.0.0/8", "::1", "192.0.2.20"]}
 
 smtp:
-  # Users may put only their own addresses in the From header.
-  check_from_header: true
   # Receives mail for postmaster@ in every domain that has no such address.
   # postmaster: alice@example.org
 
-auth:
-  # Clients in these networks may send a plaintext password without TLS.
-  plaintext_networks: ["127.0.0.0/8", "::1/128"]
-
 # With a load balancer, also set `proxy_protocol: true` on the listeners that it connects to.
 # proxy_protocol: {networks: ["192.0.2.10/32"]}
-
-limits:
-  message_bytes: 52428800
-  recipients: 100
-  connections: 10000
-  connections_per_user: 200
 
 # To run several servers on an Apache Cassandra cluster instead of SQLite, see docs/cluster/setup.md.
 # store: {engine: cassandra}

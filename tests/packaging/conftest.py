@@ -26,7 +26,6 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 CACHE = ROOT / "build" / "packaging"
 SUITE = "bookworm"
 TEMPLATE = "usr/share/posthouse/posthouse.yaml"
-LEVEL_LINE = r"(?m)^compatibility_level: \d+\n"
 ENVIRONMENT = {"HOME": "/root", "LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive",
                "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
 # The tests run as root, where sudo need not be installed.
@@ -210,9 +209,9 @@ def repack(package, target, version, change):
 
 
 def as_first_release(tree):
-    """The first release shipped its configuration as a conffile, without a compatibility level."""
+    """The first release shipped its configuration as a conffile."""
     template = tree / TEMPLATE
-    (tree / "etc/posthouse/posthouse.yaml").write_text(re.sub(LEVEL_LINE, "", template.read_text()))
+    (tree / "etc/posthouse/posthouse.yaml").write_text(template.read_text())
     template.unlink()
     with open(tree / "DEBIAN" / "conffiles", "a") as conffiles:
         conffiles.write("/etc/posthouse/posthouse.yaml\n")
@@ -220,12 +219,12 @@ def as_first_release(tree):
 
 def as_later_release(tree):
     template = tree / TEMPLATE
-    template.write_text(re.sub(LEVEL_LINE, "compatibility_level: 999\n", template.read_text()))
+    template.write_text(template.read_text() + "vault: {days: 99}\n")
 
 
 @pytest.fixture(scope="session")
 def packages(package, tmp_path_factory):
-    """Directory with new.deb, old.deb (packaged like the first release) and later.deb (with a higher compatibility level)."""
+    """Directory with new.deb, old.deb (packaged like the first release) and later.deb (with another template of the configuration)."""
     directory = tmp_path_factory.mktemp("packages")
     shutil.copy(package, directory / "new.deb")
     repack(package, directory / "old.deb", "0.0.9-1", as_first_release)

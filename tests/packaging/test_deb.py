@@ -31,10 +31,6 @@ def alices_mail(machine):
     return [machine.run("posthouse", "message", "show", "alice@example.org", one["id"]).stdout for one in messages]
 
 
-def compatibility_level(machine):
-    return int(json.loads(machine.text("posthouse", "--json", "check-config"))["compatibility_level"])
-
-
 def has_user(machine):
     return machine.run("getent", "passwd", "posthouse", check=False).returncode == 0
 
@@ -126,19 +122,18 @@ def test_upgrade_keeps_mail_and_edits(machine, package):
     assert before[0].endswith(b"\r\n\r\nstill here\r\n")
 
 
-def test_first_installation_gets_the_newest_level_and_keeps_it(machine):
+def test_first_installation_gets_the_template_and_keeps_it(machine):
     machine.dpkg("-i", "/packages/new.deb")
     assert machine.text("cat", CONFIG) == machine.text("cat", f"/{TEMPLATE}")
     assert machine.text("stat", "-c", "%U:%G %a", CONFIG) == "root:root 644\n"
-    level = compatibility_level(machine)
-    assert level > 0
+    before = machine.text("cat", CONFIG)
     machine.dpkg("-i", "/packages/later.deb")
-    assert compatibility_level(machine) == level
+    assert machine.text("cat", CONFIG) == before
     assert is_serving(machine)
 
 
 @pytest.mark.parametrize("is_removed_first", [False, True], ids=["installed", "removed"])
-def test_upgrade_keeps_the_level_of_an_unmodified_conffile(machine, is_removed_first):
+def test_upgrade_keeps_an_unmodified_conffile(machine, is_removed_first):
     machine.dpkg("-i", "/packages/old.deb")
     before = machine.text("cat", CONFIG)
     if is_removed_first:
@@ -146,7 +141,6 @@ def test_upgrade_keeps_the_level_of_an_unmodified_conffile(machine, is_removed_f
     for name in ("new", "later"):
         assert "warning" not in machine.dpkg("--force-confnew", "-i", f"/packages/{name}.deb")
         assert machine.text("cat", CONFIG) == before
-        assert compatibility_level(machine) == 0
         assert is_serving(machine)
     machine.dpkg("-P", "posthouse")
     assert not machine.exists("/etc/posthouse")
@@ -171,7 +165,8 @@ def test_first_installation_keeps_the_configuration_of_a_source_installation(mac
 def test_a_wrong_configuration_does_not_break_the_upgrade(machine):
     machine.dpkg("-i", "/packages/old.deb")
     machine.write(CONFIG, "no_such_key: 1\n")
-    machine.dpkg("--force-confdef", "--force-confold", "-i", "/packages/new.deb")
+    said = machine.dpkg("--force-confdef", "--force-confold", "-i", "/packages/new.deb")
+    assert "no_such_key" in said and "THE UPGRADE IS NOT COMPLETE" in said
     assert machine.installed().startswith("install ok installed")
     assert not is_serving(machine)
 

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 from conftest import TEMPLATE, control, repack
-from test_deb import CONFIG, MESSAGE, add_alice_with_mail, alices_mail, compatibility_level
+from test_deb import CONFIG, MESSAGE, add_alice_with_mail, alices_mail
 
 from support.releases import FIRST, RELEASES, release_binary, release_file, release_version
 
@@ -21,6 +21,8 @@ def release(request, package, packages):
     def change(tree: pathlib.Path) -> None:
         shutil.copy(release_binary(name), tree / "usr/bin/posthouse")
         (tree / TEMPLATE).write_bytes(release_file(name, "debian/posthouse.yaml"))
+        postinst = tree / "DEBIAN/postinst"
+        postinst.write_text(postinst.read_text().replace("schema upgrade ||", "--version ||"))
         if name == FIRST:
             (tree / TEMPLATE).rename(tree / CONFIG.lstrip("/"))
             with (tree / "DEBIAN/conffiles").open("a") as conffiles:
@@ -35,27 +37,24 @@ def running_version(machine):
 
 
 @pytest.mark.parametrize("system", ["machine", "booted"])
-def test_installing_the_package_is_the_whole_upgrade_and_can_be_undone(request, system, release, package):
+def test_installing_the_package_is_the_whole_upgrade(request, system, release, package):
     machine = request.getfixturevalue(system)
     machine.dpkg("-i", f"/packages/{release}.deb")
     assert running_version(machine) == release_version(release)
     add_alice_with_mail(machine)
     before, config = alices_mail(machine), machine.text("cat", CONFIG)
 
-    machine.dpkg("-i", "/packages/new.deb")
+    said = machine.dpkg("-i", "/packages/new.deb")
 
     assert running_version(machine) == control(package, "Version").split("-")[0]
-    assert machine.text("cat", CONFIG) == config
-    assert compatibility_level(machine) == RELEASES.index(release)
+    assert "always isolated" in said and "NOT COMPLETE" not in said
+    assert machine.text("cat", f"{CONFIG}.before-upgrade") == config
+    assert f"from level {RELEASES.index(release)}." in machine.text("cat", CONFIG)
+    assert machine.text("stat", "-c", "%U:%G %a", CONFIG) == "root:root 644\n"
     assert alices_mail(machine) == before
-    assert (b"not finalized" in machine.run("posthouse", "schema", "check").stderr) == (release == FIRST)
     machine.run("posthouse", "deliver", "alice@example.org", stdin=MESSAGE)
     machine.run("posthouse", "backup", "/var/backups/posthouse", "--keep", "1")
-    after = alices_mail(machine)
-    assert len(after) == 2
-
-    machine.dpkg("-i", f"/packages/{release}.deb")
-
-    assert running_version(machine) == release_version(release)
-    assert alices_mail(machine) == after
+    assert len(alices_mail(machine)) == 2
     machine.run("posthouse", "check", "--full")
+    machine.dpkg("-P", "posthouse")
+    assert not machine.exists("/etc/posthouse")
