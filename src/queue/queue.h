@@ -33,7 +33,6 @@ struct ph_queue_options {
                         struct ph_journal **out_journal, struct ph_error *err);
 };
 
-/* PH_ENOTFOUND: the store has no tables for the queue. */
 int ph_queue_open(const struct ph_queue_options *options, struct ph_queue **out_queue,
                   struct ph_error *err) PH_MUST_USE;
 /* Writes outstanding changes first. Also frees the items that are still taken. */

@@ -12,6 +12,8 @@ fuzzers += files('config/fuzz_old_config.c')
 sources += files('sqlite.c', 'sqlite_summaries.c')
 
 # Cassandra.
+sources += files('indexes.c')
+sources += with_cassandra ? files('cassandra.c') : []
 
 # Accounts and the queue.
 

@@ -13,7 +13,7 @@ NOT_DRAWN = {
     "it is for SQLite and its mirrors": "mirror stop, mirror recover, check replace",
     "a command calls it while it reads or writes files; the simulator runs only commands that are one operation":
         "import begin, import put, import sweep, import subscribe, import script, import setting, import user, "
-        "alias import, backup record, search delete, mailbox recover",
+        "alias import, backup record, search delete",
     "only the admin API calls it": "mailbox subscribe-all",
     "it needs a named administrator's session": "support grant, support revoke",
     "the model has no groups and no mailboxes without an owner":

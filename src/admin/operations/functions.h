@@ -67,8 +67,7 @@ ph_operation_run ph_op_reload;
 /* export.c */
 ph_operation_run ph_op_export_mailboxes, ph_op_export_messages;
 /* mailbox.c */
-ph_operation_run ph_op_mailbox_list, ph_op_mailbox_create, ph_op_mailbox_delete, ph_op_mailbox_status,
-    ph_op_mailbox_recover;
+ph_operation_run ph_op_mailbox_list, ph_op_mailbox_create, ph_op_mailbox_delete, ph_op_mailbox_status;
 ph_operation_run ph_op_message_list, ph_op_message_show, ph_op_message_delete, ph_op_message_decrypt;
 /* subscribe.c */
 ph_operation_run ph_op_mailbox_subscribe_all;

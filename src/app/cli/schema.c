@@ -12,7 +12,6 @@
 #include "app/cli/cli.h"
 #include "app/command/check_config.h"
 #include "app/command/terminal.h"
-#include "app/storage/encryption.h"
 #include "app/storage/schema.h"
 #include "app/storage/upgrade.h"
 #include "base/local.h"
@@ -101,30 +100,6 @@ static int take_profile(const struct ph_cli_call *call, struct ph_cassandra_keys
 
 /* ---- create, check, upgrade ---- */
 
-/* A store that does not exist yet accepts any key. */
-static int check_key(const struct ph_config *config, struct ph_error *err)
-{
-    struct ph_key_row row;
-    struct ph_error cause = {0};
-    const int result = ph_app_encryption_check(config, &row, &cause);
-    return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
-}
-
-static int run_request(const struct ph_config *config, struct ph_app_schema_request request,
-                       struct report *report, struct ph_error *err)
-{
-    struct ph_db_key_row key_row = {0};
-    if (request.work == PH_APP_SCHEMA_CONFIRM_REPLICATION) { /* the key row cannot be read before it */
-        return ph_app_schema(config, &request, print_finding, report, err);
-    }
-    int result = check_key(config, err);
-    result = result == PH_OK ? ph_app_encryption_prepare(config, &key_row, err) : result;
-    request.keyspace.new_key_row = key_row.is_encrypted ? key_row.text : NULL;
-    result = result == PH_OK ? ph_app_schema(config, &request, print_finding, report, err) : result;
-    /* Another command may have created the keyspace in the meantime. */
-    return result == PH_OK && key_row.is_encrypted ? check_key(config, err) : result;
-}
-
 static int work(const struct ph_cli_call *call, const struct ph_config *config, enum ph_app_schema_work work,
                 json_t *items, struct ph_error *err)
 {
@@ -151,7 +126,7 @@ static int work(const struct ph_cli_call *call, const struct ph_config *config, 
     }
     bool is_usage = result != PH_OK;
     if (result == PH_OK) {
-        result = run_request(config, request, &report, err);
+        result = ph_app_schema_with_key(config, request, print_finding, &report, err);
     }
     int code = result == PH_OK ? EX_OK : is_usage ? EX_USAGE : ph_cli_exit_code(result);
     if (result == PH_OK && work == PH_APP_SCHEMA_CHECK && json_array_size(report.items) > 0) {

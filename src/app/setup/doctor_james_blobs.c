@@ -17,8 +17,7 @@ struct survey {
     struct ph_james_findings findings;
     size_t from_james;
     size_t deduplicated;
-    size_t without_generation; /* and written by Posthouse */
-    uint32_t other_family;     /* one of James's that differs from the scheme's; 0: none */
+    uint32_t other_family; /* one of James's that differs from the scheme's; 0: none */
     bool has_failed;
 };
 
@@ -92,7 +91,6 @@ static bool take_message(json_t *row, void *ctx)
     const struct ph_james_scheme before = survey->scheme;
     ph_james_scheme_learn(&survey->scheme, &name, ph_uuid_unix_us(&message) / 1000000);
     if (name.origin == PH_JAMES_OURS) {
-        survey->without_generation += name.family == 0 ? 1 : 0;
         return true;
     }
     if (before.is_from_james && name.family != 0 && name.family != before.family) {
@@ -138,15 +136,6 @@ static void report_deduplication(struct ph_doctor *doctor, const struct survey *
              survey->deduplicated, survey->from_james);
     ph_doctor_advise(doctor, "Posthouse reads deduplicated content, but only James can free it.",
                      "keep running DELETE /blobs?scope=unreferenced on James", what);
-    if (survey->without_generation > 0) {
-        snprintf(what, sizeof what,
-                 "an earlier Posthouse stored %zu sampled messages without a blob generation",
-                 survey->without_generation);
-        ph_doctor_advise(
-            doctor,
-            "James's garbage collector deletes the mail that such a server stores during a collection.",
-            "upgrade every Posthouse server before the next collection", what);
-    }
 }
 
 void ph_doctor_james_blobs(struct ph_doctor_james *james)

@@ -170,7 +170,7 @@ static void report(const struct survey *survey)
            "to exempt them in James too, run posthouse alias remove and alias add for the catch-all");
     advise(
         survey, &survey->redirected, "users whose mail a domain alias sends to another domain",
-        "James and Posthouse both redirect it. Earlier Posthouse releases delivered it to these users.",
+        "James and Posthouse both redirect it, so these users do not get it.",
         "to keep a user's mail, replace the domain alias with aliases, or forward the user to their own address in James");
     advise(survey, &survey->foreign, "mappings whose source is not in a local domain",
            "Posthouse does not apply them.", "add the domain, or remove the mappings in James");

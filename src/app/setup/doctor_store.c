@@ -9,6 +9,7 @@
 #include "app/storage/schema.h"
 #include "base/mem.h"
 #include "base/problems.h"
+#include "db/format.h"
 
 enum { CLOCK_MS_MANY = 500 };
 
@@ -62,7 +63,8 @@ void ph_doctor_schema(struct ph_doctor *doctor)
     } else if (ph_app_schema(doctor->config, &request, take_finding, doctor, &err) != PH_OK) {
         ph_doctor_wrong(
             doctor, "The server cannot work without its store.",
-            is_cassandra(doctor)
+            strstr(err.text, PH_DB_UPGRADE_ADVICE) != NULL ? "run posthouse schema upgrade"
+            : is_cassandra(doctor)
                 ? "check nodetool status; if the keyspace does not exist, run posthouse schema create"
                 : "run posthouse check for details",
             "%s", err.text);

@@ -20,6 +20,7 @@
 #include "db/cassandra/restored_tables.h"
 #include "db/format.h"
 #include "store/account/account_index.h"
+#include "upgrade/cassandra.h"
 
 enum { PASSWORD_MAX = 1024, NODES_MAX = 256, SCHEMA_CHANGE_MS = 120000 };
 
@@ -249,6 +250,9 @@ static int fill_account_index(const struct ph_config *config, const struct ph_ca
 {
     struct ph_log log;
     struct ph_db *db = NULL;
+    if (keyspace->is_shared) {
+        return PH_OK;
+    }
     ph_log_init(&log, STDERR_FILENO, PH_LOG_KV, PH_LOG_WARNING, &ph_clock_system);
     int result = open_keyspace(config, keyspace, &log, true, &db, err);
     result = result == PH_OK ? ph_store_index_fill(db, err) : result;
@@ -261,8 +265,8 @@ static int fill_account_index(const struct ph_config *config, const struct ph_ca
 static int complete_account_index(struct ph_cql_session *session, const struct ph_config *config,
                                   const struct ph_cassandra_keyspace *keyspace, struct ph_error *err)
 {
-    bool is_complete = keyspace->is_shared;
-    PH_TRY(is_complete ? PH_OK : ph_cassandra_has_account_index(session, keyspace->name, &is_complete, err));
+    bool is_complete = false;
+    PH_TRY(ph_cassandra_has_account_index(session, keyspace->name, &is_complete, err));
     return is_complete ? PH_OK : fill_account_index(config, keyspace, err);
 }
 
@@ -370,14 +374,20 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
     case PH_APP_SCHEMA_CREATE:
         result = ph_cassandra_schema_create(session, &request->keyspace, request->replication,
                                             request->replication_count, &findings, err);
+        result = result == PH_OK ? complete_account_index(session, config, &request->keyspace, err) : result;
         break;
     case PH_APP_SCHEMA_CHECK:
         result = ph_cassandra_schema_check(session, &request->keyspace, &findings, err);
         break;
     case PH_APP_SCHEMA_UPGRADE:
-        result = request->is_change
-                     ? ph_app_cassandra_profile(config, session, request, each, ctx, err)
-                     : ph_cassandra_schema_upgrade(session, &request->keyspace, &findings, err);
+        if (request->is_change) {
+            result = ph_app_cassandra_profile(config, session, request, each, ctx, err);
+        } else if (request->is_dry_run) {
+            result = ph_cassandra_schema_check(session, &request->keyspace, &findings, err);
+        } else {
+            result = ph_cassandra_schema_upgrade(session, &request->keyspace, &findings, err);
+            result = result == PH_OK ? fill_account_index(config, &request->keyspace, err) : result;
+        }
         break;
     case PH_APP_SCHEMA_RESTORED:
         result = request->is_forced ? PH_OK : check_restored(session, config, request, each, ctx, err);
@@ -391,7 +401,6 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
                 ctx);
         }
         break;
-    case PH_APP_SCHEMA_FINALIZE: break;
     case PH_APP_SCHEMA_STOP_DERIVED:
         result = ph_cassandra_derived_stop(session, &request->keyspace, err);
         if (result == PH_OK) {
@@ -404,10 +413,6 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
     for (size_t i = 0; i < findings.count; i++) {
         each(findings.list[i].text, findings.list[i].statement, ctx);
     }
-    if (result == PH_OK && (request->work == PH_APP_SCHEMA_CREATE ||
-                            (request->work == PH_APP_SCHEMA_UPGRADE && !request->is_change))) {
-        result = complete_account_index(session, config, &request->keyspace, err);
-    }
     if (result == PH_OK && request->work == PH_APP_SCHEMA_CHECK && findings.count == 0) {
         result = verify(session, request, ctx, err);
     }
@@ -415,6 +420,49 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
     ph_schema_findings_free(&findings);
     ph_cql_close(session);
     return result;
+}
+
+/* ---- Upgrade ---- */
+
+static void close_session(struct ph_cql_session **session)
+{
+    if (*session != NULL) {
+        ph_cql_close(*session);
+    }
+}
+
+static struct ph_cassandra_keyspace keyspace_to_upgrade(const struct ph_config *config)
+{
+    struct ph_cassandra_keyspace keyspace = ph_app_cassandra_keyspace(config);
+    keyspace.is_encrypted = config->root->store.encryption_key_file[0] != '\0';
+    return keyspace;
+}
+
+int ph_app_cassandra_upgrade_look(const struct ph_config *config, enum ph_upgrade_state *out_state,
+                                  struct ph_upgrade_origin *origin, struct ph_error *err)
+{
+    const struct ph_cassandra_keyspace keyspace = keyspace_to_upgrade(config);
+    PH_LOCAL(close_session) struct ph_cql_session *session = NULL;
+    PH_TRY(ph_app_cassandra_residency(config, NULL, err)); /* the steps could not open the keyspace */
+    PH_TRY(ph_app_cassandra_connect(config, 0, &session, err));
+    return ph_upgrade_cassandra_look(session, &keyspace, out_state, origin, err);
+}
+
+int ph_app_cassandra_upgrade_begin(const struct ph_config *config, const struct ph_upgrade_origin *origin,
+                                   const struct ph_upgrade_report *report, struct ph_error *err)
+{
+    const struct ph_cassandra_keyspace keyspace = keyspace_to_upgrade(config);
+    PH_LOCAL(close_session) struct ph_cql_session *session = NULL;
+    PH_TRY(ph_app_cassandra_connect(config, SCHEMA_CHANGE_MS, &session, err));
+    return ph_upgrade_cassandra_begin(session, &keyspace, origin, report, err);
+}
+
+int ph_app_cassandra_upgrade_finish(const struct ph_config *config, struct ph_error *err)
+{
+    const struct ph_cassandra_keyspace keyspace = keyspace_to_upgrade(config);
+    PH_LOCAL(close_session) struct ph_cql_session *session = NULL;
+    PH_TRY(ph_app_cassandra_connect(config, 0, &session, err));
+    return ph_upgrade_cassandra_finish(session, &keyspace, err);
 }
 
 /* ---- Topology ---- */

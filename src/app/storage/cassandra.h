@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "db/cassandra/schema.h"
 #include "db/db.h"
+#include "upgrade/upgrade.h"
 
 /* IS_BRIEF: for one command, that prepares only what it uses. */
 int ph_app_cassandra_open(const struct ph_config *config, const struct ph_log *log, bool is_brief,
@@ -35,7 +36,6 @@ enum ph_app_schema_work {
     PH_APP_SCHEMA_CHECK,
     PH_APP_SCHEMA_UPGRADE,
     PH_APP_SCHEMA_RESTORED, /* the tables came back from a copy */
-    PH_APP_SCHEMA_FINALIZE,
     PH_APP_SCHEMA_STOP_DERIVED,
     PH_APP_SCHEMA_CONFIRM_REPLICATION,
 };
@@ -44,7 +44,7 @@ struct ph_app_schema_request {
     enum ph_app_schema_work work;
     struct ph_cassandra_keyspace keyspace;
     bool is_change;  /* an upgrade gives the keyspace the profile that `keyspace` says */
-    bool is_dry_run; /* of such a change */
+    bool is_dry_run; /* of an upgrade */
     bool is_forced;  /* `restored` accepts empty tables */
     const struct ph_replication *replication;
     size_t replication_count;
@@ -61,6 +61,13 @@ int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_sessi
                              const struct ph_app_schema_request *request,
                              void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
                              struct ph_error *err) PH_MUST_USE;
+
+/* The stages of upgrade/cassandra.h. */
+int ph_app_cassandra_upgrade_look(const struct ph_config *config, enum ph_upgrade_state *out_state,
+                                  struct ph_upgrade_origin *origin, struct ph_error *err) PH_MUST_USE;
+int ph_app_cassandra_upgrade_begin(const struct ph_config *config, const struct ph_upgrade_origin *origin,
+                                   const struct ph_upgrade_report *report, struct ph_error *err) PH_MUST_USE;
+int ph_app_cassandra_upgrade_finish(const struct ph_config *config, struct ph_error *err) PH_MUST_USE;
 
 /* For a server that follows: as ph_cassandra_presence_offer. */
 bool ph_app_cassandra_offer(struct ph_db *db, enum ph_cassandra_profile profile);

@@ -36,6 +36,30 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
     return refuse(err);
 }
 
+int ph_app_cassandra_upgrade_look(const struct ph_config *config, enum ph_upgrade_state *out_state,
+                                  struct ph_upgrade_origin *origin, struct ph_error *err)
+{
+    (void)config;
+    (void)origin;
+    *out_state = PH_UPGRADE_NO_STORE;
+    return refuse(err);
+}
+
+int ph_app_cassandra_upgrade_begin(const struct ph_config *config, const struct ph_upgrade_origin *origin,
+                                   const struct ph_upgrade_report *report, struct ph_error *err)
+{
+    (void)config;
+    (void)origin;
+    (void)report;
+    return refuse(err);
+}
+
+int ph_app_cassandra_upgrade_finish(const struct ph_config *config, struct ph_error *err)
+{
+    (void)config;
+    return refuse(err);
+}
+
 int ph_app_cassandra_key_row(const struct ph_config *config, struct ph_db_key_row *out_row,
                              struct ph_error *err)
 {

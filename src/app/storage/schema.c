@@ -5,6 +5,7 @@
 
 #include "admin/recovery/recovery.h"
 #include "app/storage/ask.h"
+#include "app/storage/encryption.h"
 #include "app/storage/layers.h"
 #include "base/local.h"
 #include "db/restored.h"
@@ -59,6 +60,31 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
     PH_TRY(ph_layers_require_store(config, err));
     const int result = ph_sqlite_check_format(config->root->data_dir, err);
     return result == PH_ENOTFOUND ? PH_OK : result; /* the first start creates the tables */
+}
+
+/* A store that does not exist yet accepts any key. */
+static int check_key(const struct ph_config *config, struct ph_error *err)
+{
+    struct ph_key_row row;
+    struct ph_error cause = {0};
+    const int result = ph_app_encryption_check(config, &row, &cause);
+    return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
+}
+
+int ph_app_schema_with_key(const struct ph_config *config, struct ph_app_schema_request request,
+                           void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
+                           struct ph_error *err)
+{
+    struct ph_db_key_row key_row = {0};
+    if (request.work == PH_APP_SCHEMA_CONFIRM_REPLICATION) { /* the key row cannot be read before it */
+        return ph_app_schema(config, &request, each, ctx, err);
+    }
+    int result = check_key(config, err);
+    result = result == PH_OK ? ph_app_encryption_prepare(config, &key_row, err) : result;
+    request.keyspace.new_key_row = key_row.is_encrypted ? key_row.text : NULL;
+    result = result == PH_OK ? ph_app_schema(config, &request, each, ctx, err) : result;
+    /* Another command may have created the keyspace in the meantime. */
+    return result == PH_OK && key_row.is_encrypted ? check_key(config, err) : result;
 }
 
 int ph_app_store_separator(const struct ph_config *config, bool *out_is_slash, struct ph_error *err)

@@ -9,6 +9,7 @@
 #include "app/storage/encryption.h"
 #include "app/storage/layers.h"
 #include "app/storage/layers_files.h"
+#include "app/storage/schema.h"
 #include "app/storage/store_owner.h"
 #include "app/storage/store_record.h"
 #include "base/local.h"
@@ -38,32 +39,6 @@ static bool is_cassandra(const struct run *run)
 static const char *data_dir(const struct run *run)
 {
     return run->config->root->data_dir;
-}
-
-/* PLACEHOLDER for the three functions of app/storage/cassandra.h. */
-static int ph_app_cassandra_upgrade_look(const struct ph_config *config, enum ph_upgrade_state *out_state,
-                                         struct ph_upgrade_origin *origin, struct ph_error *err)
-{
-    (void)config, (void)origin, (void)err;
-    *out_state = PH_UPGRADE_BEGUN;
-    return PH_OK;
-}
-
-static int ph_app_cassandra_upgrade_begin(const struct ph_config *config,
-                                          const struct ph_upgrade_origin *origin,
-                                          const struct ph_upgrade_report *report, struct ph_error *err)
-{
-    (void)origin;
-    const struct ph_app_schema_request request = {.work = PH_APP_SCHEMA_UPGRADE,
-                                                  .keyspace = ph_app_cassandra_keyspace(config)};
-    return report->is_dry_run ? PH_OK
-                              : ph_app_cassandra_schema(config, &request, report->each, report->ctx, err);
-}
-
-static int ph_app_cassandra_upgrade_finish(const struct ph_config *config, struct ph_error *err)
-{
-    (void)config, (void)err;
-    return PH_OK;
 }
 
 /* ---- The stages that work on the store ---- */
@@ -102,6 +77,15 @@ static int begin(struct run *run)
     return is_cassandra(run)
                ? ph_app_cassandra_upgrade_begin(run->config, &run->origin, run->report, run->err)
                : ph_upgrade_sqlite_begin(data_dir(run), &run->origin, run->report, run->err);
+}
+
+/* For a keyspace that needs no conversion: one of James, or one that has lost a table. */
+static int complete_keyspace(struct run *run)
+{
+    const struct ph_app_schema_request request = {.work = PH_APP_SCHEMA_UPGRADE,
+                                                  .keyspace = ph_app_cassandra_keyspace(run->config),
+                                                  .is_dry_run = run->report->is_dry_run};
+    return ph_app_schema_with_key(run->config, request, run->report->each, run->report->ctx, run->err);
 }
 
 static int mark_machine(struct run *run)
@@ -153,8 +137,7 @@ static int as_owner(struct run *run, int (*stage)(struct run *run))
 static int patiently(struct run *run, int (*stage)(struct run *run))
 {
     int result = as_owner(run, stage);
-    for (unsigned waited_ms = 0; result == PH_EBUSY && !is_cassandra(run) && waited_ms < PATIENCE_MS;
-         waited_ms += PAUSE_MS) {
+    for (unsigned waited_ms = 0; result == PH_EBUSY && waited_ms < PATIENCE_MS; waited_ms += PAUSE_MS) {
         ph_sleep_ms(PAUSE_MS);
         result = as_owner(run, stage);
     }
@@ -201,7 +184,10 @@ static int convert_site(struct run *run, const struct ph_upgrade_config *file)
     PH_TRY(run->report->is_dry_run ? PH_OK : ph_upgrade_config_write(file, run->report, run->err));
     PH_TRY(run->is_old_machine ? as_owner(run, mark_machine) : PH_OK);
     PH_TRY(is_due ? patiently(run, convert_rows) : PH_OK);
-    return is_due ? patiently(run, finish) : PH_OK;
+    if (is_due) {
+        return patiently(run, finish);
+    }
+    return is_cassandra(run) ? as_owner(run, complete_keyspace) : PH_OK;
 }
 
 static void say_outcome(const struct run *run, const struct ph_upgrade_config *file)

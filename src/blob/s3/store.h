@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Content as objects of an S3 bucket, one for each blob; which messages there are is the database's. In a finalized keyspace,
- * a message of up to PH_FRAME_BYTES for one recipient is one blob.
+ * Content as objects of an S3 bucket, one for each blob; which messages there are is the database's. Except in the layout of
+ * James, a message of up to PH_FRAME_BYTES for one recipient is one blob.
  *
  * An object is there, whole, when ph_blob_put returns: a row that names it is never on its way before. It is one record
  * as blob/format/record.h lays it out, so each octet that is read was checked, and content may be compressed; the key is

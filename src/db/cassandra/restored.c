@@ -146,11 +146,10 @@ static int prepare_own(struct restoring *r)
              "SELECT modSeq, imapUid, writetime(modSeq) FROM %s.messageIdTable WHERE " OWN_ROW, r->keyspace);
     int result = prepare(r, text, PH_CQL_SERIAL, &r->get_own);
     if (result == PH_OK) {
-        snprintf(
-            text, sizeof text,
-            "UPDATE %s.messageIdTable SET modSeq = ?, imapUid = ?, internalDate = 0, fullContentOctets = 0 "
-            "WHERE " OWN_ROW " IF modSeq = ?",
-            r->keyspace);
+        snprintf(text, sizeof text,
+                 "UPDATE %s.messageIdTable SET modSeq = ?, imapUid = ?, internalDate = 0 "
+                 "WHERE " OWN_ROW " IF modSeq = ?",
+                 r->keyspace);
         result = prepare(r, text, PH_CQL_QUORUM, &r->advance_own);
     }
     if (result == PH_OK) {

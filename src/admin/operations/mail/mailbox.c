@@ -5,7 +5,6 @@
 #include "base/local.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
-#include "mailbox/tree/catalog.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/view/view.h"
 
@@ -107,14 +106,6 @@ int ph_op_mailbox_delete(struct ph_operation *op)
         result = ph_op_mailbox_name(op, "name", NULL, &name);
     }
     return result == PH_OK ? ph_mailbox_delete(op->admin->mailboxes, &access, user, name, op->err) : result;
-}
-
-int ph_op_mailbox_recover(struct ph_operation *op)
-{
-    size_t count = 0;
-    const int result = ph_catalog_recover_all(op->admin->mailboxes, &count, op->err);
-    json_object_set_new(op->result, "mailboxes", json_integer((json_int_t)count));
-    return result;
 }
 
 /* ---- Messages ---- */
