@@ -18,6 +18,7 @@ sources = files(
   'cassandra/presence.c',
   'cassandra/replication.c',
   'cassandra/profile.c',
+  'cassandra/profile_text.c',
   'cassandra/removals.c',
   'cassandra/request.c',
   'cassandra/restored.c',
@@ -92,7 +93,7 @@ unit_tests = files(
   'sqlite/wipe_test.c',
   'trusted_date_test.c',
 )
-fuzzers = files('cassandra/fuzz_cell.c', 'sqlite/fuzz_page_layout.c')
+fuzzers = files('cassandra/fuzz_cell.c', 'cassandra/fuzz_profile_text.c', 'sqlite/fuzz_page_layout.c')
 contract_tests = files('db_contract_test.c', 'encrypted_values_contract_test.c')
 test_support = files('sqlite/fault_vfs.c', 'test_engine.c', 'test_store.c')
 if with_cassandra

@@ -14,6 +14,7 @@
 #include "base/thread.h"
 #include "db/cassandra/agreement.h"
 #include "db/cassandra/presence.h"
+#include "db/cassandra/profile_text.h"
 #include "db/cassandra/schema.h"
 #include "db/format.h"
 
@@ -94,7 +95,7 @@ static int read_old_suffix(struct conversion *c)
         return PH_OK;
     }
     c->was_finalized = suffix.len > 0;
-    return suffix.len == 0 || ph_bytes_has_word(PH_BYTES(OLD_SUFFIXES), suffix)
+    return suffix.len == 0 || ph_bytes_has_word(ph_bytes_str(OLD_SUFFIXES), suffix)
                ? PH_OK
                : ph_fail(c->err, PH_ECORRUPT,
                          "keyspace %s has the profile \"%.60s\", which no release has written",

@@ -5,6 +5,7 @@ from support.cassandra import PATIENT_REQUEST_MS
 
 DATACENTER = "dc1"
 DOMAIN = "example.org"
+FORMAT = "format-12"  # follows the name of a keyspace's profile
 
 
 def on_cassandra(node, keyspace, **of_cassandra):
@@ -19,3 +20,15 @@ def on_cassandra(node, keyspace, **of_cassandra):
 def key_of(seconds):
     """The key that a row of messageIdTable has in profile deferred if it was made then: src/store/cluster/allotment.h."""
     return int((seconds - 1577836800) * 1e6) << 12
+
+
+def settings_of(session, keyspace):
+    return {row.name: row.value for row in session.execute(f"SELECT name, value FROM {keyspace}.settings")}
+
+
+def make_old(session, keyspace, suffix="", **rows):
+    """Gives a keyspace the settings of one that needs `schema upgrade`: this suffix of its profile, and these further rows."""
+    profile = settings_of(session, keyspace)["profile"].split("/")[0]
+    session.execute(f"DELETE FROM {keyspace}.settings WHERE name IN ('derived_since', 'derived_complete')")
+    for name, value in {"profile": profile + suffix, **rows}.items():
+        session.execute(f"INSERT INTO {keyspace}.settings (name, value) VALUES (%s, %s)", [name, value])

@@ -51,7 +51,7 @@ def assert_is_exact(session, server):
     written = entries(session, server)
     assert {entry.kind for entry in written} == {"complete", "user", "source", "target", "token name", "token owner"}
     truncate(session, server)
-    server.cli("schema", "finalize", timeout=300)
+    server.cli("schema", "upgrade", timeout=300)
     assert written == entries(session, server)
 
 
@@ -113,7 +113,7 @@ def test_an_interrupted_write_hides_no_user(stack, make_keyspace, node, session,
     assert run_failing(r"INSERT INTO \w+\.accountindex", *add) == []
     assert run_failing(r"INSERT INTO \w+\.user ", *add) == []
     truncate(session, server)
-    server.cli("schema", "finalize", timeout=300)
+    server.cli("schema", "upgrade", timeout=300)
     assert run_failing(r"INSERT INTO \w+\.accountindex", *add, after=1) == [ANN]
     assert run_failing(r"DELETE FROM \w+\.user ", *remove) == [ANN]
     assert b"still has users" in server.cli("domain", "remove", DOMAIN, check=False).stderr
@@ -148,9 +148,7 @@ def test_entries_without_a_user_do_not_end_a_list(stack, make_keyspace, session)
 def test_the_index_is_used_only_when_it_is_filled(stack, make_keyspace, session):
     settings = make_keyspace()
     keyspace = settings["cassandra"]["keyspace"]
-    session.execute(f"DROP TABLE {keyspace}.accountindex", timeout=120)
-    session.execute(f"DELETE FROM {keyspace}.settings WHERE name = 'deletions'")
-    session.execute(f"UPDATE {keyspace}.settings SET value = 'lwt-free/finalized/holds' WHERE name = 'profile'")
+    session.execute(f"TRUNCATE {keyspace}.accountindex", timeout=60)
     server = stack.enter_context(Server(settings))
     server.domain_add(DOMAIN)
     for user in (ANN, f"gone@{DOMAIN}"):
@@ -162,15 +160,13 @@ def test_the_index_is_used_only_when_it_is_filled(stack, make_keyspace, session)
     server.alias_add(f"info@{OTHER}", ANN)
     server.cli("domain", "remove", OTHER)
     assert [one["address"] for one in json.loads(server.cli("--json", "alias", "list").stdout)] == [f"to-{ANN}"]
-    server.cli("schema", "upgrade", timeout=300)
-    until(lambda: server.events("schema-table-added"))
+    truncate(session, server)
     server.user_add(BOB, PASSWORD)
-    session.execute(f"INSERT INTO {keyspace}.user (name, domain) VALUES (%s, %s)", [CY, DOMAIN])  # as release 0.2.0 does
+    session.execute(f"INSERT INTO {keyspace}.user (name, domain) VALUES (%s, %s)", [CY, DOMAIN])
     assert [entry.name for entry in entries(session, server)] == [BOB]
     assert users_of(server) == [ANN, BOB, CY]
 
-    server.cli("schema", "finalize", timeout=300)
-    until(lambda: server.events("background-deletion-allowed"))
+    server.cli("schema", "upgrade", timeout=300)
     assert users_of(server) == [ANN, BOB, CY]
     assert_is_exact(session, server)
 

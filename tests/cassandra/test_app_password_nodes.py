@@ -36,21 +36,3 @@ def test_two_nodes(make_keyspace):
         first.user_remove(USER)
         first.user_add(USER, PASSWORD)
         assert listed(second) == []
-
-
-@pytest.mark.long
-def test_a_keyspace_without_the_table(make_keyspace, session):
-    settings = make_keyspace()
-    session.execute(f"DROP TABLE {settings['cassandra']['keyspace']}.apppassword", timeout=120)
-    with Server(settings, LISTENERS) as server:
-        try:
-            server.domain_add(DOMAIN)
-            server.user_add(USER, PASSWORD)
-            assert with_password(server, "pop3", USER, "abcd-efgh-ijkm-npqr-stuv-wxyz") == DENIED
-            assert listed(server) == []
-            assert b"schema upgrade" in server.cli("app-password", "create", USER, "phone", check=False).stderr
-            server.user_remove(USER)
-        finally:
-            server.cli("schema", "upgrade", timeout=300)
-        server.user_add(USER, PASSWORD)
-        assert with_password(server, "pop3", USER, create(server)) == OK

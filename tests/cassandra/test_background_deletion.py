@@ -296,26 +296,6 @@ def test_a_keyspace_shared_with_james_removes_everything_before_the_reply(make_s
     assert (backlog(server), site.rows("imapuidtable"), site.rows("deletions")) == (0, 0, 0)
 
 
-def test_records_are_written_only_after_0_2_0_is_locked_out(make_site, session):
-    site = make_site()
-    session.execute(f"DELETE FROM {site.keyspace}.settings WHERE name = 'deletions'")
-    session.execute(f"UPDATE {site.keyspace}.settings SET value = 'deferred/finalized' WHERE name = 'profile'")
-    old = uuid.uuid1()
-    session.execute(f"INSERT INTO {site.keyspace}.tasks (kind, id, executedOn, state, arguments) "
-                    "VALUES ('presence', %s, 'mx9 (42)', 'upgraded', 'holds')", [old])  # fmt: skip
-    server = site.start(**STALLED)
-    assert b"large deletions are slow" in server.cli("schema", "check").stderr
-    assert b"older release on mx9 (42)" in server.cli("schema", "finalize", check=False, timeout=300).stderr
-    by_pop3(filled(server), LARGE)
-    assert site.stored() == (0, 0)
-
-    session.execute(f"DELETE FROM {site.keyspace}.tasks WHERE kind = 'presence' AND id = %s", [old])
-    server.cli("schema", "finalize", timeout=300)
-    await_value(lambda: len(server.events("background-deletion-allowed")), 1)
-    by_pop3(filled(server), LARGE)
-    assert backlog(server) == LARGE and b"finalize" not in server.cli("schema", "check").stderr
-
-
 @pytest.mark.long
 def test_profile_lwt_is_refused_while_deletions_are_unfinished(make_site, session):
     site = make_site()

@@ -152,7 +152,7 @@ def test_states_that_the_log_cannot_serve_are_refused(pair, session):
 def test_a_state_from_before_the_log_leads_into_it(pair):
     with new_user(pair) as (account, here, there):
         account.deliver(*mail(2))
-        # In 0.1.0, the state of an empty account was a sketch of 1,536 zero bytes.
+        # Without the log, the state of an empty account is a sketch of 1,536 zero bytes.
         old = "s" + "A" * 2048
         found, state = follow(there, old, 10)
         assert found["created"] == set(here.call("Email/query")["ids"]) and state == state_of(here)

@@ -124,24 +124,6 @@ def test_messages_of_one_and_of_two_objects_are_read_whole_and_in_parts(service,
             assert client.top(number, 0)[1][-2:] == [b"Subject: one", b""]
 
 
-def test_a_small_message_is_two_objects_until_the_keyspace_is_finalized(make_keyspace, service, session):
-    """Release 65c5c32 may still be running, and cannot read a message that is one object."""
-    settings = settings_of(make_keyspace, service, "rolling")
-    keyspace = settings["cassandra"]["keyspace"]
-    session.execute(f"DELETE FROM {keyspace}.settings WHERE name = 'finalized'")
-    session.execute(f"UPDATE {keyspace}.settings SET value = 'lwt-free' WHERE name = 'profile'")
-    with Server(settings) as server:
-        server.domain_add(DOMAIN)
-        account = add_user(server, "rolling")
-        account.deliver(SMALL)
-        assert len(service.objects("rolling")) == 2
-        server.cli("schema", "finalize", timeout=300)
-        server.restart()
-        account.deliver(SMALL)
-        assert len(service.objects("rolling")) == 2 + 1
-        account.assert_holds(SMALL, SMALL)
-
-
 def test_objects_are_compressed(service, user):
     text = HEADER + b"the same line again and again\r\n" * 10000
     user.deliver(text)

@@ -9,7 +9,7 @@ import time
 import uuid
 
 import pytest
-from one_node import DOMAIN
+from one_node import DOMAIN, make_old
 from test_budgets import Costs
 
 from support.account import Account
@@ -137,11 +137,9 @@ def test_deleted_mail_leaves_markers_that_a_query_purges(server, session):
         assert not [row for row in rows_of(session, server, "emailbydate", inbox) if row.threadid]
 
 
-def test_mail_of_an_older_release_is_indexed_after_finalization(make_keyspace, session):
+def test_mail_without_entries_is_indexed_after_the_upgrade(make_keyspace, session):
     settings = make_keyspace(profile="deferred")
     keyspace = settings["cassandra"]["keyspace"]
-    session.execute(f"DELETE FROM {keyspace}.settings WHERE name = 'finalized'")
-    session.execute(f"UPDATE {keyspace}.settings SET value = 'deferred' WHERE name = 'profile'")
 
     def remove_entries():
         """The rows of a young message have a timestamp in the future."""
@@ -156,18 +154,14 @@ def test_mail_of_an_older_release_is_indexed_after_finalization(make_keyspace, s
         with new_user(server) as (account, jmap):
             import_old_mail(account, 20)
             inbox, expected = inbox_of(jmap), scanned(jmap, {})["ids"]
-            remove_entries()  # an older server writes none, and removes none
+            remove_entries()
             session.execute(f"INSERT INTO {keyspace}.emailbydate (mailboxId, receivedAt, messageId, threadId) "
                             f"VALUES ({inbox}, 5, {uuid.uuid1()}, 0x{uuid.uuid1().hex})")
-            assert jmap.call("Email/query", limit=50)["ids"] == expected
-            check_threads(jmap)
-            assert len(rows_of(session, server, "emailbydate", inbox)) == 1
+        server.stop()
+        make_old(session, keyspace)
+        server.cli("schema", "upgrade", timeout=300)
 
-            server.cli("schema", "finalize", timeout=300)
-            deadline = time.monotonic() + 120
-            while not server.events("schema-finalized"):
-                assert time.monotonic() < deadline, server.log_tail()
-                time.sleep(0.1)
+        with Jmap(server.start().address("jmap", "none"), account.user, account.password) as jmap:
             assert jmap.call("Email/query", limit=50)["ids"] == expected
             check_threads(jmap)
             assert len([row for row in rows_of(session, server, "emailbydate", inbox) if row.threadid]) == 20

@@ -5,7 +5,7 @@ import concurrent.futures
 import contextlib
 
 import pytest
-from one_node import DATACENTER
+from one_node import DATACENTER, FORMAT
 
 from support import markers
 from support.encryption import Key, Marks, refusal, refusing_relay, use_key, with_key
@@ -54,7 +54,7 @@ def test_concurrent_creation_agrees_on_one_key_which_is_then_rotated(stack, sess
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(lambda server: server.cli(*CREATE), (first, second)))
     assert setting(session, keyspace, "data_key")[0] == setting(session, keyspace, "data_key_proposal")[0]
-    assert setting(session, keyspace, "profile")[0] == "deferred/encrypted/deletions"  # earlier releases refuse it
+    assert setting(session, keyspace, "profile")[0] == f"deferred/{FORMAT}/encrypted"
     marks = Marks(first.start())
     assert markers.in_keyspace(session, name_of(keyspace), *marks.wanted(), key.bytes) == []
 
@@ -73,7 +73,7 @@ def test_concurrent_creation_agrees_on_one_key_which_is_then_rotated(stack, sess
     assert new.fingerprint in refusal(first, "serve")
 
     second.cli("schema", "upgrade", "--profile", "lwt-free", timeout=300)
-    assert setting(session, keyspace, "profile")[0] == "lwt-free/encrypted/deletions"
+    assert setting(session, keyspace, "profile")[0] == f"lwt-free/{FORMAT}/encrypted"
     session.execute(f"DELETE FROM {name_of(keyspace)}.settings WHERE name = 'data_key'")
     assert "key row is missing or damaged" in refusal(second, "--set", "cassandra.profile=lwt-free", "check", "--repair")
 

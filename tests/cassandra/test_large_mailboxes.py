@@ -152,7 +152,7 @@ def test_uidls_stay_unique(sites, tmp_path, profile):
     assert import_maildir(account, tmp_path, "aab") == 65  # within one batch
     assert import_maildir(account, tmp_path, "bc") == 65
     assert imported() == ["a", "b", "c"]
-    # The state that an older release leaves, or the expiry of the index.
+    # The index has expired.
     site.cql("DELETE FROM .pop3uidl WHERE mailboxId = %s", site.inbox(account))
     assert import_maildir(account, tmp_path, "cd") == 65
     assert imported() == ["a", "b", "c", "d"]

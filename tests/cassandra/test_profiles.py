@@ -20,7 +20,7 @@ import types
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from one_node import DATACENTER, DOMAIN, key_of
+from one_node import DATACENTER, DOMAIN, FORMAT, key_of, settings_of
 
 from support import cql_relay
 from support.account import Account
@@ -148,7 +148,7 @@ def old_keys(session, keyspace):
 
 
 def settings(session, keyspace):
-    return {row.name: row.value.removesuffix("/finalized/holds/deletions") for row in session.execute(f"SELECT name, value FROM {keyspace}.settings")}
+    return {name: value.removesuffix(f"/{FORMAT}") for name, value in settings_of(session, keyspace).items()}
 
 
 def fill(account, has_folder=False):
@@ -183,7 +183,7 @@ def test_what_clients_know_stays_on_the_way_to_lwt_and_back(moving, session):
     assert "servers configured with this profile can now start" in said
     assert re.search(r"^all rows are keyed by UID: \d+ messages? in \d+ mailbox(es)?$", said, re.M), said
     assert old_keys(session, one.keyspace) == (0, 0)
-    assert settings(session, one.keyspace).keys() == {"deletions", "finalized", "identity", "profile", "shared_with_james"}
+    assert settings(session, one.keyspace).keys() == {"derived_complete", "derived_since", "identity", "profile", "shared_with_james"}
     assert (looked.uidl(), never.uidl()) == uidls
     assert (looked.fetch(), never.fetch()) == mail
     now = seen(looked)
@@ -326,11 +326,11 @@ def test_nobody_may_have_it_open_meanwhile(moving, session):
     refused = one.server.cli("schema", "upgrade", "--profile", "lwt", check=False)
     assert refused.returncode == 75
     assert f"({one.server.process.pid})".encode() in refused.stderr
-    assert settings(session, one.keyspace).keys() == {"deletions", "finalized", "identity", "profile", "shared_with_james"}
+    assert settings(session, one.keyspace).keys() == {"derived_complete", "derived_since", "identity", "profile", "shared_with_james"}
     assert session.execute(f"SELECT * FROM {one.keyspace}.messageidtable").all() == table
     one.server.restart()
     assert sorted(seen(account).messages) == [1, 2, 3, 4]
-    assert one.server.cli("schema", "upgrade", "--dry-run", check=False).returncode == 64
+    assert b"no table" not in one.server.cli("schema", "upgrade", "--dry-run").stdout
 
 
 @pytest.mark.long

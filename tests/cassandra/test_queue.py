@@ -456,29 +456,6 @@ def test_mail_that_no_server_sends_is_reported(site):
 # ---- Keyspaces ----
 
 
-def test_the_tables_for_sending_are_optional_and_added_online(site):
-    tables = site.execute("SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{}'")
-    for row in tables:
-        if row.table_name.startswith("outbound"):
-            site.execute(f"DROP TABLE {{}}.{row.table_name}")
-    receiving, sending = site.server("receiving", mode="off").start(), site.server("sending")
-    receiving.cli("schema", "check")
-    receiving.domain_add(DOMAIN)
-    receiving.user_add(SENDER, "correct-horse-battery")
-    receiving.deliver(letter("before"), SENDER)
-    assert b"schema upgrade" in receiving.cli("queue", "list", check=False).stderr
-    assert b"outboundMessage" in sending.cli("schema", "check", check=False).stdout
-    refused = sending.cli("serve", check=False)
-    assert refused.returncode == 78 and b"posthouse schema upgrade" in refused.stderr
-
-    receiving.cli("schema", "upgrade", timeout=300)
-    send(sending.start(), "one")
-    site.sink.wait()
-    receiving.deliver(letter("after"), SENDER)
-    receiving.restart()
-    assert [lane["server"] for lane in lanes(receiving)] == [f"sending.{DOMAIN}"]
-
-
 def holding_server(site, name, takeover_seconds=QUICK):
     """Returns a started server with sending off, whose milter is missing, so that it quarantines all mail."""
     server = site.server(name, takeover_seconds, mode="off")

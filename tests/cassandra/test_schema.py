@@ -6,7 +6,7 @@ import os
 import uuid
 
 import pytest
-from one_node import DATACENTER, DOMAIN, on_cassandra
+from one_node import DATACENTER, DOMAIN, FORMAT, on_cassandra, settings_of
 
 from support.cassandra import PATIENCE, Node
 from support.cluster import open_session
@@ -94,7 +94,7 @@ def columns(session, keyspace):
 
 
 def settings(session, keyspace):
-    return {row.name: row.value.removesuffix("/finalized/holds/deletions") for row in session.execute(f"SELECT name, value FROM {keyspace}.settings")}
+    return {name: value.removesuffix(f"/{FORMAT}") for name, value in settings_of(session, keyspace).items()}
 
 
 def findings(server, code=65):
@@ -130,8 +130,8 @@ def test_a_keyspace_of_our_own_has_what_we_need_and_no_counters(new_server, sess
     assert "bodycontent text" in there["imapuidtable"] and "bodycontent text" in there["messageidtable"]
     said = settings(session, server.keyspace)
     assert said.pop("identity").startswith(server.keyspace)
-    assert int(said.pop("finalized_on_demand")) > 0
-    assert said == {"deletions": "true", "profile": "deferred", "shared_with_james": "false"}
+    assert int(said.pop("derived_since")) > 0
+    assert said == {"profile": "deferred", "shared_with_james": "false"}
 
 
 def test_made_twice_is_made_once(new_server, session):

@@ -30,7 +30,8 @@ def test_only_a_new_keyspace_takes_the_separator(make_keyspace, session):
     session.execute(forget, timeout=60)
     assert separator_after_create(settings, "/") == "/"
     assert separator_after_create(settings, ".") == "/"
-    session.execute(forget, timeout=60)  # mailboxes without a record, as James leaves them
+    for statement in (forget, forget.replace(".settings", ".secret")):  # mailboxes without a record, as James leaves them
+        session.execute(statement, timeout=60)
     assert separator_after_create(settings, "/") == "."
 
 

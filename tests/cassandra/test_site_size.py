@@ -95,7 +95,8 @@ def measure_site(kept_keyspaces, meter, session, backup, accounts):
         tables = [row.table_name for row in listed]
         seed(session, keyspace, accounts)
         with contextlib.closing(Server(settings | subjects.settings(provider))) as direct:
-            direct.cli("schema", "finalize", timeout=1200)  # fills the account index
+            session.execute(f"TRUNCATE {keyspace}.accountindex", timeout=60)
+            direct.cli("schema", "upgrade", timeout=1200)  # fills the account index
             for user in (ANN, BOB):
                 direct.user_add(user, PASSWORD)
             direct.cli("domain", "set", DOMAIN, "--user-limit", "100", "--total-messages", "1000")

@@ -49,7 +49,7 @@ def test_what_is_wrong_is_found_and_mended(server, session, tmp_path):
     session.execute(insert, [user, "Before", ids["Now"]])
     for name in ("Lost", "Gone", "Taken"):
         session.execute(f"DELETE FROM {paths} WHERE {path}", [user, name])
-    # An earlier release has no catalog.
+    # The catalog is lost too.
     for row in list(session.execute(f"SELECT mailboxId, key FROM {server.keyspace}.annotation")):
         if row.key.startswith("&"):
             session.execute(f"DELETE FROM {server.keyspace}.annotation WHERE mailboxId = %s AND key = %s", list(row))

@@ -13,7 +13,7 @@ import uuid
 
 import pytest
 from cassandra.query import BatchStatement, BatchType
-from one_node import DATACENTER, DOMAIN, on_cassandra
+from one_node import DATACENTER, DOMAIN, make_old, on_cassandra
 
 from support.account import Account
 from support.cql_relay import CqlRelay
@@ -206,7 +206,7 @@ def test_a_hold_on_the_domain_ends_a_running_removal(make_keyspace, node, sessio
 
 
 def hide(server, session, user, name):
-    """Leaves the mailbox as 0.2.0 could: with its own row, but neither in the index nor in a catalog."""
+    """Leaves the mailbox with its own row, but neither in the index nor in a catalog."""
     where = "namespace = '#private' AND user = %s AND mailboxName = %s"
     hidden = session.execute(f"SELECT mailboxId FROM {server.keyspace}.mailboxPathV3 WHERE {where}", [user, name]).one()[0]
     for row in list(session.execute(f"SELECT mailboxId, key FROM {server.keyspace}.annotation")):
@@ -253,10 +253,20 @@ def test_hidden_mail_of_an_earlier_release_never_goes_to_the_next_holder(pair, s
     assert not session.execute(f"SELECT * FROM {server.keyspace}.pop3metadata WHERE mailboxId = %s", [orphan]).one()
 
 
-@pytest.mark.parametrize("command", ["finalize", "backup"])
-def test_hidden_mail_of_an_earlier_release_is_shown_without_a_repair(pair, session, tmp_path, command):
+def test_hidden_mail_is_shown_after_the_upgrade(make_keyspace, session):
+    with Server(make_keyspace(profile="deferred")) as server:
+        server.domain_add(DOMAIN)
+        server.keyspace = server.config["cassandra"]["keyspace"]
+        user, _ = user_with_hidden_mail(server, session)
+        server.stop()
+        make_old(session, server.keyspace)
+        assert b"can see again: 1" in server.cli("schema", "upgrade", timeout=300).stdout
+        assert folders(server.start(), user) == {"Lists": 1}
+
+
+def test_hidden_mail_is_shown_after_a_backup(pair, session, tmp_path):
     user, _ = user_with_hidden_mail(pair[0], session)
-    pair[0].cli(*(["schema", "finalize"] if command == "finalize" else ["backup", tmp_path]), timeout=300)
+    pair[0].cli("backup", tmp_path, timeout=300)
     assert folders(pair[0], user) == {"Lists": 1}
 
 

@@ -386,7 +386,8 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
             result = ph_cassandra_schema_check(session, &request->keyspace, &findings, err);
         } else {
             result = ph_cassandra_schema_upgrade(session, &request->keyspace, &findings, err);
-            result = result == PH_OK ? fill_account_index(config, &request->keyspace, err) : result;
+            result =
+                result == PH_OK ? complete_account_index(session, config, &request->keyspace, err) : result;
         }
         break;
     case PH_APP_SCHEMA_RESTORED:

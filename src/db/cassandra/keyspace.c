@@ -14,15 +14,13 @@
 #include "db/cassandra/agreement.h"
 #include "db/cassandra/cql.h"
 #include "db/cassandra/key_row.h"
+#include "db/cassandra/profile_text.h"
 #include "db/cassandra/replication.h"
 #include "db/derived.h"
 #include "db/format.h"
 #include "db/separator.h"
 
-enum { WHAT_BYTES_MIN = 40, WHAT_BYTES_MAX = 100, PROFILE_BYTES = 64 };
-
-#define FORMAT_PREFIX "format-"
-#define ENCRYPTED "encrypted"
+enum { WHAT_BYTES_MIN = 40, WHAT_BYTES_MAX = 100 };
 
 int ph_cassandra_fail(struct ph_error *err, enum ph_cql_status status, bool is_write, const char *what,
                       const char *text)
@@ -129,23 +127,6 @@ static struct ph_bytes value_in(const struct ph_cql_result *settings, size_t row
     const uint8_t *ptr;
     size_t len;
     return ph_cql_result_cell(settings, row, 1, &ptr, &len) ? ph_bytes_of(ptr, len) : PH_BYTES("");
-}
-
-struct ph_cassandra_profile_text ph_cassandra_profile_parse(struct ph_bytes value)
-{
-    struct ph_cassandra_profile_text text = {.name = ph_bytes_first(value, ph_bytes_find(value, '/'))};
-    for (struct ph_bytes rest = ph_bytes_from(value, text.name.len); rest.len > 0;) {
-        rest = ph_bytes_from(rest, 1);
-        const struct ph_bytes word = ph_bytes_first(rest, ph_bytes_find(rest, '/'));
-        uint64_t format = 0;
-        if (ph_bytes_starts(word, PH_BYTES(FORMAT_PREFIX)) &&
-            ph_bytes_to_u64(ph_bytes_from(word, strlen(FORMAT_PREFIX)), &format)) {
-            text.format = format;
-        }
-        text.is_encrypted |= ph_bytes_eq(word, PH_BYTES(ENCRYPTED));
-        rest = ph_bytes_from(rest, word.len);
-    }
-    return text;
 }
 
 static int take_profile(struct ph_bytes value, const char *keyspace,
@@ -310,17 +291,11 @@ static int put_identity(struct ph_cql_session *session, const char *keyspace, st
     return ph_cassandra_setting_put(session, keyspace, PH_CASSANDRA_IDENTITY, text, err);
 }
 
-static void format_profile(const struct ph_cassandra_keyspace *keyspace, char out[PROFILE_BYTES])
-{
-    snprintf(out, PROFILE_BYTES, "%s/" FORMAT_PREFIX "%d%s", ph_cassandra_profile_name(keyspace->profile),
-             PH_DB_FORMAT, keyspace->is_encrypted ? "/" ENCRYPTED : "");
-}
-
 int ph_cassandra_profile_put(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                              struct ph_error *err)
 {
-    char value[PROFILE_BYTES];
-    format_profile(keyspace, value);
+    char value[PH_CASSANDRA_PROFILE_TEXT_MAX];
+    ph_cassandra_profile_format(ph_cassandra_profile_name(keyspace->profile), keyspace->is_encrypted, value);
     return ph_cassandra_setting_put(session, keyspace->name, PH_CASSANDRA_PROFILE, value, err);
 }
 
@@ -333,11 +308,11 @@ uint64_t ph_cassandra_first_timestamp(void)
 static int put_first_profile(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                              struct ph_error *err)
 {
-    char value[PROFILE_BYTES];
+    char value[PH_CASSANDRA_PROFILE_TEXT_MAX];
     char text[192];
     struct ph_cql_result *done = NULL;
     bool is_there = false;
-    format_profile(keyspace, value);
+    ph_cassandra_profile_format(ph_cassandra_profile_name(keyspace->profile), keyspace->is_encrypted, value);
     snprintf(text, sizeof text,
              "INSERT INTO %s.settings (name, value) VALUES ('" PH_CASSANDRA_PROFILE
              "', ?) USING TIMESTAMP %llu",

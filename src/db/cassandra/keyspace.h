@@ -92,16 +92,8 @@ static inline unsigned ph_cassandra_variant(const struct ph_cassandra_keyspace *
 #define PH_CASSANDRA_DERIVED_SINCE "derived_since"
 #define PH_CASSANDRA_DERIVED_WANTED "derived_wanted"
 #define PH_CASSANDRA_DERIVED_COMPLETE "derived_complete"
-/* NAME/format-NUMBER, followed by /encrypted in an encrypted keyspace (db/key_row.h). The number is that of db/format.h. */
+/* The profile and the format (profile_text.h). */
 #define PH_CASSANDRA_PROFILE "profile"
-
-struct ph_cassandra_profile_text {
-    struct ph_bytes name;
-    uint64_t format; /* 0: it has none */
-    bool is_encrypted;
-};
-/* Splits VALUE, a value of the setting PH_CASSANDRA_PROFILE. */
-struct ph_cassandra_profile_text ph_cassandra_profile_parse(struct ph_bytes value);
 
 struct ph_cassandra_remembered {
     bool is_there; /* false: nothing was ever written; the rest is meaningless */

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/local.h"
 #include "base/thread.h"
+#include "db/cassandra/profile_text.h"
 #include "db/format.h"
 
 /* In the column `state`. */

@@ -141,8 +141,6 @@ void ph_docs_tables(void)
 #define OWN "not shared"
 #define JAMES "shared with James"
 #define LWT_OWN "`lwt`, not shared"
-#define SENDING "all, for sending"
-#define OPTIONAL "all, optional"
 #define TABLE(name, where, options) {#name, where, options,
 #define ABOUT(holds, advice) \
     holds, advice            \
