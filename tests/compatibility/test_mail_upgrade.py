@@ -11,7 +11,7 @@ import pytest
 import stores
 from scenario import ALICE, BOB, PASSWORD
 from support.damage import database
-from support.imap import Client
+from support.imap import Plain
 from support.posthouse import BINARY
 from support.releases import release_binary
 from support.retention import backdate
@@ -20,7 +20,7 @@ FOLDERS = {"Deleted Items": "\\Trash", "Deleted Items.2019": "\\Trash", "Junk E-
 
 
 def imap_of(server, user):
-    return Client(server.address("imap"), user, PASSWORD)
+    return Plain(server.address("imap"), user, PASSWORD)
 
 
 def folders_with_mail(server):
@@ -29,7 +29,7 @@ def folders_with_mail(server):
 
 def expire(server):
     backdate(types.SimpleNamespace(server=server), 100)
-    server.cli("retention", "apply", "--restart")
+    server.cli("retention", "apply", "--restart", "--yes")
     return folders_with_mail(server)
 
 
