@@ -43,6 +43,18 @@ static int read_body(void *ctx, uint64_t offset, size_t max, struct ph_buf *out,
                : result;
 }
 
+static int make_from_content(struct ph_mailboxes *mailboxes, struct ph_message_row *row,
+                             const struct ph_part *root, struct ph_buf *out_preview, struct ph_error *err)
+{
+    struct stored_body body = {.mailboxes = mailboxes};
+    int result = ph_message_row_open(mailboxes, row, PH_MESSAGE_WHOLE, &body.reader, err);
+    if (result == PH_OK) {
+        result = ph_preview_make(root, (struct ph_body_source){read_body, &body}, out_preview, err);
+    }
+    ph_message_close(&body.reader);
+    return result;
+}
+
 /* The listing comes first, because the primary row decides whether a later run tries again. */
 static int store(struct ph_db *db, const struct ph_metadata_row *found, struct ph_bytes preview,
                  struct ph_arena *arena, struct ph_error *err)
@@ -81,7 +93,6 @@ static int make(const struct ph_admin *admin, const struct ph_message_row *found
 {
     struct ph_message_state state = {0};
     struct ph_part *root = NULL;
-    struct stored_body body = {.mailboxes = admin->mailboxes};
     PH_TRY(ph_store_message_state_get_exact(admin->db, &found->mailbox_id, &found->message_id, &found->uid, 1,
                                             arena, &state, err));
     /* A row without a preview gets one whenever it is read. */
@@ -90,13 +101,9 @@ static int make(const struct ph_admin *admin, const struct ph_message_row *found
         !may_differ(root, state.row.preview)) {
         return PH_OK;
     }
-    int result = ph_message_row_open(admin->mailboxes, &state.row, PH_MESSAGE_WHOLE, &body.reader, err);
-    if (result == PH_OK) {
-        result = ph_preview_make(root, (struct ph_body_source){read_body, &body}, out_preview, err);
-    }
-    ph_message_close(&body.reader);
+    PH_TRY(make_from_content(admin->mailboxes, &state.row, root, out_preview, err));
     *out_differs = !ph_bytes_eq(ph_buf_view(out_preview), state.row.preview);
-    return result;
+    return PH_OK;
 }
 
 static int refresh(struct run *run, const struct ph_metadata_row *found, struct ph_error *err)

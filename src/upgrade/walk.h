@@ -8,7 +8,7 @@
 
 #include "mailbox/mailbox.h"
 
-/* The mailboxes of one owner are adjacent. Those of mailbox/hidden.h are included. */
+/* The mailboxes of one owner are adjacent, and have no UIDVALIDITY here. Those of mailbox/hidden.h are included. */
 int ph_upgrade_each_mailbox(struct ph_db *db, int (*each)(const struct ph_mailbox *mailbox, void *ctx),
                             void *ctx, struct ph_error *err) PH_MUST_USE;
 /* Lists each name that owns a mailbox. */

@@ -164,7 +164,8 @@ def test_the_upgrade_moves_vacation_replies_unless_james_has_a_newer_one(james, 
     assert moved not in upgrade(james, server)
     for user, subject in (moved, "Ours"), (replaced, "Theirs"):
         assert james.run("SELECT subject FROM .vacation WHERE account_id = %s", user)[0].subject == subject
-        assert [(one["away"], one["subject"]) for one in json.loads(server.cli("--json", "vacation", "show", user).stdout)] == [(True, subject)]
+        [shown] = json.loads(server.cli("--json", "vacation", "show", user).stdout)
+        assert (shown["away"], shown["subject"]) == (True, subject)
     assert [row.recipientid for row in james.run("SELECT * FROM .vacation_notification_registry WHERE accountId = %s", moved)] == [answered]
 
 

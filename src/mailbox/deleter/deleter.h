@@ -6,7 +6,7 @@
  * are then gone for every reader. A background thread copies them into the vault, and removes their own rows and their content.
  *
  * What the deleter does not take, the caller deletes itself: a few messages, held mail, rows with an imported UID, and everything while
- * the backlog is full. It takes nothing on SQLite, in profile lwt, with Apache James, or before `schema finalize`.
+ * the backlog is full. It takes nothing on SQLite, in profile lwt, or with Apache James.
  *
  * Threads: any. Blocking, unless noted.
  */

@@ -24,8 +24,8 @@ void ph_email_index_invalidate(struct ph_mailboxes *mailboxes, struct ph_plan *p
 
 /* ---- Reading ---- */
 
-/* Checks the right to read COUNT mailboxes, and builds the index of those that lack one. *OUT_IS_USABLE is false if the keyspace
- * is not finalized or an index could not be written: the caller must then read the rolls. */
+/* Checks the right to read COUNT mailboxes, and builds the index of those that lack one. *OUT_IS_USABLE is false if the index
+ * does not apply to this store or could not be written: the caller must then read the rolls. */
 int ph_email_index_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                         const struct ph_mailbox *list, size_t count, bool *out_is_usable,
                         struct ph_error *err) PH_MUST_USE;

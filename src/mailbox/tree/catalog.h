@@ -112,7 +112,7 @@ int ph_catalog_find_owner(struct ph_mailboxes *mailboxes, const struct ph_mailbo
 /* Gives the mailbox ID a name in its own account, if that still exists and is not deleting it. An empty one must be in its catalog. */
 int ph_catalog_recover(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                        struct ph_error *err) PH_MUST_USE;
-/* Does that for every mailbox of the store that the index lacks, including those that earlier releases have hidden. */
+/* Does that for every mailbox of the store that the index lacks. */
 int ph_catalog_recover_all(struct ph_mailboxes *mailboxes, size_t *out_count,
                            struct ph_error *err) PH_MUST_USE;
 /* Returns 1 if the mailbox ID was deleted with its account in the last 60 days, and has no owner now. Otherwise 0, or an error. */

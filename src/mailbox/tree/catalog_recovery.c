@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the mailboxes that the index by name lacks, from their own rows. Those of earlier releases are in no catalog. */
+/* Finds the mailboxes that the index by name lacks, from their own rows. Such a mailbox may be in no catalog either. */
 #include "mailbox/tree/catalog-private.h"
 
 #include <stdlib.h>
