@@ -23,9 +23,8 @@ struct ph_accounts {
     struct ph_account_states *states;
     struct ph_last_logins *last_logins;
     pthread_mutex_t rename_lock;
-    pthread_mutex_t user_limit_lock; /* held from counting a domain's users until one is added */
-    pthread_mutex_t subject_lock;    /* held while an OIDC subject is bound, or their index is filled */
-    bool has_subject_index;          /* under that lock */
+    pthread_mutex_t user_limit_lock;          /* held from counting a domain's users until one is added */
+    pthread_mutex_t subject_lock;             /* held while an OIDC subject is bound */
     atomic_uint_fast64_t domain_setting_uses; /* a cache of account/domain_settings.c */
     atomic_uint_fast64_t mapping_allowance;   /* a cache of account/mapping/mappings.c */
 };

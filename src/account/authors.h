@@ -2,7 +2,7 @@
 /*
  * The author of a rule or a setting (docs/tasks/delegation.md). Each has a usual author, which is the site for almost all of them, so a
  * site without customers stores nothing. Any other author is an account state that names the value which it was recorded for. If
- * the value is replaced in another way, such as by an earlier release or another datacenter, the usual author applies again.
+ * the value is replaced in another way, such as by another datacenter, the usual author applies again.
  *
  * Threads: any. Only the functions that take ERR block.
  */

@@ -4,8 +4,7 @@
  *
  *     "#MICROSECONDS +s/NAME" -> "DATACENTER HASH"     "-" for a state that was cleared
  *
- * The time is Cassandra's, so the clocks of the servers do not matter. Until `schema finalize`, every change is also written to the
- * one partition that 0.2.0 reads, and that partition is read too. Rows of 0.2.0 have neither a datacenter nor a hash.
+ * The time is Cassandra's, so the clocks of the servers do not matter.
  */
 #include "account/change_feed.h"
 
@@ -32,7 +31,6 @@
 enum {
     DAY_SECONDS = 86400,
     KEPT_SECONDS = 24 * DAY_SECONDS,
-    OLD_FEED_KEPT_SECONDS = 600,
     WRITE_SECONDS = 30,    /* a writer sends nothing later than this after it took the time */
     LATE_SECONDS = 60,     /* by then, a write has been applied or dropped */
     IN_FLIGHT_SECONDS = 5, /* a slower write is found by a confirmation, not by a poll */
@@ -206,10 +204,6 @@ static struct ph_bytes put_change(struct ph_change_feed *feed, const struct ph_a
                                      (unsigned long long)change->value_hash))};
     put(plan, is_announcement(change->state) ? PH_STAGE_END : PH_STAGE_CONTENT,
         day_id(time_us / SECONDS(DAY_SECONDS)), row, KEPT_SECONDS);
-    if (ph_db_traits(feed->db)->is_shared) {
-        put(plan, PH_STAGE_END, ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES("")), row,
-            OLD_FEED_KEPT_SECONDS);
-    }
     return row.key;
 }
 
@@ -364,10 +358,6 @@ static int read_from(struct ph_change_feed *feed, uint64_t from_us, struct ph_st
     PH_LOCAL_HEAP PH_ARRAY(struct ph_db_read) reads = {0};
     for (uint64_t day = from_us / SECONDS(DAY_SECONDS); day <= until_us / SECONDS(DAY_SECONDS); day++) {
         const struct ph_uuid id = day_id(day);
-        ph_array_push(&reads, read_of(PH_STMT_ACCOUNT_CHANGES, ph_uuid_value(&id), from, &rows->arena));
-    }
-    if (ph_db_traits(feed->db)->is_shared) {
-        const struct ph_uuid id = ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES(""));
         ph_array_push(&reads, read_of(PH_STMT_ACCOUNT_CHANGES, ph_uuid_value(&id), from, &rows->arena));
     }
     return ph_db_query_each(feed->db, reads.items, reads.count, NULL, copy_rows, rows, err);
@@ -603,9 +593,7 @@ static int resume_position(struct ph_change_feed *feed, struct ph_arena *arena, 
 static int move_position(struct ph_change_feed *feed, uint64_t to_us, struct ph_arena *arena,
                          struct ph_error *err)
 {
-    const uint64_t kept_us =
-        SECONDS(ph_db_traits(feed->db)->is_shared ? OLD_FEED_KEPT_SECONDS : KEPT_SECONDS);
-    const bool has_gap = feed->position_us + kept_us < to_us + SECONDS(LATE_SECONDS);
+    const bool has_gap = feed->position_us + SECONDS(KEPT_SECONDS) < to_us + SECONDS(LATE_SECONDS);
     PH_TRY(has_gap ? feed->reader.reload(feed->reader.ctx, err) : PH_OK);
     if (to_us <= feed->position_us) {
         return PH_OK;

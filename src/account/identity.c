@@ -8,7 +8,7 @@
 #include "base/local.h"
 
 /* Another server may serve a removed user for a moment, and its clock may be ahead. Later records under a vacant name are from a
- * user that James or an older release has added. */
+ * user that was added without a claim of the name, as James does. */
 static const uint64_t GRACE_US = UINT64_C(60) * 1000 * 1000;
 
 struct tenure {

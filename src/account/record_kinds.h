@@ -130,7 +130,7 @@ struct ph_record_kind {
 extern const struct ph_record_kind ph_record_kinds[];
 extern const size_t ph_record_kind_count;
 
-/* Returns NULL for the letter of a later release. */
+/* Returns NULL for an unknown letter. */
 const struct ph_record_kind *ph_record_kind(int id);
 
 static inline bool ph_record_is_state(const struct ph_record_kind *kind)

@@ -56,41 +56,18 @@ static bool is_same(const struct ph_subject *bound, const struct ph_subject *sub
 
 /* ---- One account for each subject ---- */
 
-/* Needs the subject lock. */
-static int complete_index(struct ph_accounts *accounts, const atomic_bool *stop, struct ph_error *err)
-{
-    PH_TRY(accounts->has_subject_index ? PH_OK : ph_subject_index_fill(accounts, stop, err));
-    if (!accounts->has_subject_index) {
-        accounts->has_subject_index = true;
-        ph_name_cache_clear(accounts->names); /* it may hold results from the incomplete index */
-    }
-    return PH_OK;
-}
-
-int ph_subjects_prepare(struct ph_accounts *accounts, const atomic_bool *stop, struct ph_error *err)
-{
-    pthread_mutex_lock(&accounts->subject_lock);
-    const int result = complete_index(accounts, stop, err);
-    pthread_mutex_unlock(&accounts->subject_lock);
-    return result;
-}
-
-/* Takes the subject lock, with a complete index. */
+/* The holder of the lock waits for the store, which may not respond. */
 static int lock_bindings(struct job *job)
 {
     const uint64_t until_us = ph_after_ms(LOCK_SECONDS * 1000);
     while (pthread_mutex_trylock(&job->accounts->subject_lock) != 0) {
         if (ph_now_us() >= until_us) {
             return ph_fail(job->err, PH_EBUSY,
-                           "the server is still indexing the OIDC subjects; try again later");
+                           "another account is being bound to its OIDC subject; try again later");
         }
         ph_sleep_ms(1);
     }
-    const int result = complete_index(job->accounts, NULL, job->err);
-    if (result != PH_OK) {
-        pthread_mutex_unlock(&job->accounts->subject_lock);
-    }
-    return result;
+    return PH_OK;
 }
 
 static struct ph_authored authored_of(struct ph_bytes key, struct ph_bytes subject, struct ph_arena *arena)
@@ -275,7 +252,7 @@ static int check_token(struct job *job, const struct ph_oidc_verdict *token)
         return ph_fail(job->err, PH_EDENIED,
                        "the account is bound to another subject: see user set --oidc-subject");
     }
-    /* Another server, or release 0.2.0, may have bound the subject twice. An operator's binding then prevails. */
+    /* Another server may have bound the subject twice. An operator's binding then prevails. */
     return result == PH_OK && bound.issuer.len > 0 ? check_exclusive(job, &bound) : result;
 }
 

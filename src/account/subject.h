@@ -35,10 +35,8 @@ int ph_subject_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph
 int ph_subject_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_subject *subject,
                    struct ph_error *err) PH_MUST_USE;
 
-/* Indexes the bindings that were stored without an index. This reads every user, and must succeed once in each process before it
- * binds an account. A server calls it in the background when it starts; otherwise the first binding does the work. *STOP ends it. */
-int ph_subjects_prepare(struct ph_accounts *accounts, const atomic_bool *stop,
-                        struct ph_error *err) PH_MUST_USE;
+/* Indexes the bindings that lack an index row, as those of a partial backup do. It reads every user, and is for a store that no server uses. */
+int ph_subjects_index(struct ph_accounts *accounts, struct ph_error *err) PH_MUST_USE;
 
 /* Drops the cached binding of the account KEY. Does not block. */
 void ph_subject_uncache(struct ph_accounts *accounts, struct ph_bytes key);

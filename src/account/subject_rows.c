@@ -6,7 +6,6 @@
 #include "account/identity.h"
 #include "account/records.h"
 #include "base/local.h"
-#include "store/task_progress.h"
 
 static struct ph_subject parse_note(struct ph_bytes text)
 {
@@ -108,16 +107,13 @@ static int fill_page(struct ph_accounts *accounts, const struct ph_store_names *
     return plan.count > 0 ? ph_db_apply(accounts->db, &plan, err) : PH_OK;
 }
 
-static int fill_all(struct ph_accounts *accounts, const atomic_bool *stop, struct ph_error *err)
+int ph_subjects_index(struct ph_accounts *accounts, struct ph_error *err)
 {
     struct ph_store_names page = {.count = PH_STORE_PAGE_ROWS};
     PH_LOCAL_BUF(after, SIZE_MAX);
     PH_LOCAL_ARENA(arena);
     while (page.count == PH_STORE_PAGE_ROWS) {
         ph_arena_reset(&arena);
-        if (stop != NULL && atomic_load(stop)) {
-            return ph_fail(err, PH_EBUSY, "the server is shutting down");
-        }
         PH_TRY(ph_store_user_page(accounts->db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena,
                                   &page, err));
         if (page.count > 0) {
@@ -127,25 +123,4 @@ static int fill_all(struct ph_accounts *accounts, const atomic_bool *stop, struc
         }
     }
     return PH_OK;
-}
-
-/* A keyspace that has locked out release 0.2.0 gets no more notes without index rows, so it needs only one fill. */
-int ph_subject_index_fill(struct ph_accounts *accounts, const atomic_bool *stop, struct ph_error *err)
-{
-    if (ph_db_traits(accounts->db)->is_local || ph_db_traits(accounts->db)->is_shared) {
-        return fill_all(accounts, stop, err);
-    }
-    const struct ph_bytes name = PH_BYTES("oidc-index");
-    struct ph_task_progress done = {0};
-    PH_LOCAL_ARENA(arena);
-    int result = ph_store_task_progress_get(accounts->db, name, &arena, &done, err);
-    if (result == PH_ENOTFOUND) {
-        struct ph_plan plan;
-        ph_plan_init(&plan, &arena);
-        ph_store_task_progress_put(&plan, name, &(struct ph_task_progress){PH_BYTES(""), PH_BYTES("done")},
-                                   (int64_t)(ph_account_states_now_us(accounts->states) / 1000));
-        result = fill_all(accounts, stop, err);
-        result = result == PH_OK ? ph_db_apply(accounts->db, &plan, err) : result;
-    }
-    return result;
 }

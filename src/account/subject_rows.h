@@ -3,14 +3,12 @@
  * The stored form of OIDC bindings, for account/subject.c: a note of the account, and an index from a subject to account keys.
  *
  * The note is the source of truth. An index row only says that the account may be bound to the subject, so it is written before the
- * note and never removed. Release 0.2.0 and partial backups have notes without index rows.
+ * note and never removed. A partial backup has notes without index rows.
  *
  * Threads: any. Blocking: the store.
  */
 #ifndef PH_AUTH_SUBJECT_ROWS_H
 #define PH_AUTH_SUBJECT_ROWS_H
-
-#include <stdatomic.h>
 
 #include "account/subject.h"
 
@@ -28,9 +26,5 @@ struct ph_subject_candidate {
 /* Lists the accounts that are or were bound to SUBJECT, in ARENA. */
 int ph_subject_index_get(struct ph_accounts *accounts, struct ph_bytes subject, struct ph_arena *arena,
                          struct ph_subject_candidate **out_first, struct ph_error *err) PH_MUST_USE;
-/* Reads the bindings of all users, and adds the missing index rows, unless none can be missing.
- * Returns PH_EBUSY once *STOP is set. STOP may be NULL. */
-int ph_subject_index_fill(struct ph_accounts *accounts, const atomic_bool *stop,
-                          struct ph_error *err) PH_MUST_USE;
 
 #endif

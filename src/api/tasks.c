@@ -254,8 +254,8 @@ int ph_api_messages_expire(struct ph_api_call *call)
     enum { DAY_SECONDS = 86400 };
     uint64_t seconds = 0;
     const bool has_age = call->parameters[PH_API_OLDER_THAN] != NULL;
-    if (!has_age && !json_is_true(json_object_get(call->arguments, "by-expires"))) {
-        return ph_fail(call->err, PH_EINVALID, "expected ?olderThan=30d or ?byExpiresHeader");
+    if (has_age == json_is_true(json_object_get(call->arguments, "by-expires"))) {
+        return ph_fail(call->err, PH_EINVALID, "expected either ?olderThan=30d or ?byExpiresHeader");
     }
     int result = has_age ? parse_duration(call, PH_API_OLDER_THAN, "d", &seconds) : PH_OK;
     if (result == PH_OK && has_age && seconds < DAY_SECONDS) {
@@ -265,7 +265,6 @@ int ph_api_messages_expire(struct ph_api_call *call)
         return result;
     }
     if (has_age) {
-        json_object_del(call->arguments, "by-expires"); /* 0.2.0 accepts both, and goes by the age */
         json_object_set_new(call->arguments, "age",
                             json_sprintf("%llu", (unsigned long long)seconds / DAY_SECONDS));
     }

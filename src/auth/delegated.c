@@ -24,30 +24,6 @@ void ph_auth_set_oidc(struct ph_auth *auth, struct ph_oidc *oidc)
     auth->oidc = oidc;
 }
 
-struct preparation {
-    struct ph_job job; /* first, so that the job's address is this struct's */
-    struct ph_auth *auth;
-};
-
-/* After a failure, the next login that binds an account tries again and reports the error. */
-static void prepare_subjects(struct ph_job *job)
-{
-    struct ph_auth *auth = ((struct preparation *)job)->auth;
-    const bool was_bulk = ph_db_set_bulk(true);
-    (void)!ph_subjects_prepare(auth->options.accounts, &auth->is_hurried, &(struct ph_error){0});
-    ph_db_set_bulk(was_bulk);
-    free(job);
-}
-
-void ph_auth_prepare_subjects(struct ph_auth *auth)
-{
-    struct preparation *preparation = ph_alloc(sizeof *preparation);
-    *preparation = (struct preparation){{.run = prepare_subjects}, auth};
-    if (auth->oidc == NULL || ph_jobs_submit(ph_oidc_jobs(auth->oidc), &preparation->job) != PH_OK) {
-        free(preparation);
-    }
-}
-
 bool ph_auth_has_oidc(const struct ph_auth *auth)
 {
     return auth->oidc != NULL && ph_oidc_accepts_tokens(auth->oidc);

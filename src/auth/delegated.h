@@ -16,8 +16,6 @@
 bool ph_auth_admits_oidc(struct ph_auth *auth, struct ph_bytes user);
 /* Enables logins with tokens, and takes ownership of OIDC. Call it before the first login. */
 void ph_auth_set_oidc(struct ph_auth *auth, struct ph_oidc *oidc);
-/* Starts ph_subjects_prepare (account/subject.h) in the background, if there is a provider. */
-void ph_auth_prepare_subjects(struct ph_auth *auth);
 /* Reports whether access tokens are accepted. */
 bool ph_auth_has_oidc(const struct ph_auth *auth);
 /* Returns the provider's client, or NULL. */

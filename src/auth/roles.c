@@ -29,7 +29,7 @@ int ph_role_parse(struct ph_bytes name, struct ph_role *out_role, struct ph_erro
     return ph_fail(err, PH_EINVALID, "expected a role: administrator, helpdesk, auditor or compliance");
 }
 
-/* The role of a later release allows nothing here. */
+/* An unknown role allows nothing. */
 static bool parse_value(struct ph_bytes value, struct ph_role *out_role)
 {
     if (ph_role_parse(ph_bytes_next_word(&value), out_role, NULL) != PH_OK) {

@@ -5,6 +5,9 @@
  */
 #include "db/encrypted_columns.h"
 
+#include <assert.h>
+#include <endian.h>
+
 #include "db/restored.h"
 #include "db/statement_ids.h"
 
@@ -136,4 +139,42 @@ static const struct ph_encrypted_statement statements[PH_STMT_COUNT] = {
 const struct ph_encrypted_statement *ph_encrypted_statement(ph_stmt_id stmt)
 {
     return statements[stmt].places[0].column != NULL ? &statements[stmt] : NULL;
+}
+
+const struct ph_encrypted_column *ph_encrypted_column_named(const char *name)
+{
+    for (size_t stmt = 0; stmt < PH_STMT_COUNT; stmt++) {
+        const struct ph_encrypted_place *places = statements[stmt].places;
+        for (size_t i = 0; i < PH_ENCRYPTED_PLACES_MAX && places[i].column != NULL; i++) {
+            if (strcmp(places[i].column->name, name) == 0) {
+                return places[i].column;
+            }
+        }
+    }
+    return NULL;
+}
+
+struct ph_bytes ph_encrypted_context(const struct ph_encrypted_column *column, const struct ph_value *keys,
+                                     struct ph_arena *arena)
+{
+    struct ph_bytes parts[PH_ROW_KEYS_MAX];
+    size_t count = 0;
+    size_t len = strlen(column->name);
+    size_t at = len;
+    for (; count < PH_ROW_KEYS_MAX && column->keys[count].name != NULL; count++) {
+        assert(column->keys[count].is_text || keys[count].type == PH_VALUE_UUID);
+        parts[count] =
+            column->keys[count].is_text ? keys[count].bytes : ph_bytes_of(keys[count].uuid.b, PH_UUID_BYTES);
+        len += sizeof(uint32_t) + parts[count].len;
+    }
+    uint8_t *context = memcpy(ph_arena_alloc(arena, len), column->name, at);
+    for (size_t i = 0; i < count; i++) {
+        const uint32_t prefix = htobe32((uint32_t)parts[i].len);
+        memcpy(context + at, &prefix, sizeof prefix);
+        if (parts[i].len > 0) {
+            memcpy(context + at + sizeof prefix, parts[i].ptr, parts[i].len);
+        }
+        at += sizeof prefix + parts[i].len;
+    }
+    return ph_bytes_of(context, len);
 }

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Which columns an encrypted store encrypts, and where each statement has them. For the db layer only.
+ * Which columns an encrypted store encrypts, and where each statement has them. For the db layer and the upgrade.
  *
  * encrypted_columns_test.c compares these tables with both schemas and with the text of every statement.
  */
 #ifndef PH_DB_ENCRYPTED_COLUMNS_H
 #define PH_DB_ENCRYPTED_COLUMNS_H
 
+#include "base/arena.h"
 #include "base/bytes.h"
 #include "db/statement.h"
+#include "db/value.h"
 
 enum { PH_ENCRYPTED_PLACES_MAX = 3, PH_ROW_KEYS_MAX = 3 };
 
@@ -44,5 +46,11 @@ struct ph_encrypted_statement {
 
 /* Returns NULL if STMT neither binds nor returns an encrypted value. */
 const struct ph_encrypted_statement *ph_encrypted_statement(ph_stmt_id stmt);
+/* Returns NULL if there is none. */
+const struct ph_encrypted_column *ph_encrypted_column_named(const char *name);
+
+/* Returns the cipher's context for a value of COLUMN, in ARENA: its name, and then each of the row's KEYS after its length. */
+struct ph_bytes ph_encrypted_context(const struct ph_encrypted_column *column, const struct ph_value *keys,
+                                     struct ph_arena *arena);
 
 #endif

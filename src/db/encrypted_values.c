@@ -6,8 +6,6 @@
  */
 #include "db/encrypted_values.h"
 
-#include <assert.h>
-#include <endian.h>
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -59,32 +57,6 @@ static bool stays_readable(const struct ph_encrypted_column *column, const struc
     return column->stays_readable != NULL && column->stays_readable(keys[last].bytes);
 }
 
-/* Returns the name of COLUMN, and then each of KEYS after its length. */
-static struct ph_bytes bound_context(const struct ph_encrypted_column *column, const struct ph_value *keys,
-                                     struct ph_arena *arena)
-{
-    struct ph_bytes parts[PH_ROW_KEYS_MAX];
-    size_t count = 0;
-    size_t len = strlen(column->name);
-    size_t at = len;
-    for (; count < PH_ROW_KEYS_MAX && column->keys[count].name != NULL; count++) {
-        assert(column->keys[count].is_text || keys[count].type == PH_VALUE_UUID);
-        parts[count] =
-            column->keys[count].is_text ? keys[count].bytes : ph_bytes_of(keys[count].uuid.b, PH_UUID_BYTES);
-        len += sizeof(uint32_t) + parts[count].len;
-    }
-    uint8_t *context = memcpy(ph_arena_alloc(arena, len), column->name, at);
-    for (size_t i = 0; i < count; i++) {
-        const uint32_t prefix = htobe32((uint32_t)parts[i].len);
-        memcpy(context + at, &prefix, sizeof prefix);
-        if (parts[i].len > 0) {
-            memcpy(context + at + sizeof prefix, parts[i].ptr, parts[i].len);
-        }
-        at += sizeof prefix + parts[i].len;
-    }
-    return ph_bytes_of(context, len);
-}
-
 /* ---- Writing ---- */
 
 bool ph_encrypt_param(const struct ph_db *db, ph_stmt_id stmt, const struct ph_value *params, unsigned number,
@@ -105,7 +77,7 @@ bool ph_encrypt_param(const struct ph_db *db, ph_stmt_id stmt, const struct ph_v
     const struct ph_bytes plain = params[number - 1].bytes;
     const size_t len = plain.len + PH_CIPHER_OVERHEAD;
     uint8_t *encrypted = ph_arena_alloc(arena, len);
-    ph_cipher_encrypt(db->cipher, bound_context(column, keys, arena), plain, encrypted);
+    ph_cipher_encrypt(db->cipher, ph_encrypted_context(column, keys, arena), plain, encrypted);
     *out_stored = ph_blob(ph_bytes_of(encrypted, len));
     if (is_base64(db, column)) {
         const size_t size = sodium_base64_encoded_len(len, BASE64);
@@ -191,8 +163,8 @@ static bool decrypt(const struct ph_db *db, const struct ph_encrypted_column *co
         stored = ph_bytes_of(buffer, len);
     }
     uint8_t *plain = ph_arena_alloc(&row->arena, stored.len);
-    if (ph_cipher_decrypt(db->cipher, bound_context(column, row->keys, &row->arena), stored, plain, NULL) !=
-        PH_OK) {
+    if (ph_cipher_decrypt(db->cipher, ph_encrypted_context(column, row->keys, &row->arena), stored, plain,
+                          NULL) != PH_OK) {
         return false;
     }
     *value = ph_bytes_of(plain, stored.len - PH_CIPHER_OVERHEAD);

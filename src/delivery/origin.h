@@ -21,7 +21,7 @@ enum ph_origin_rule {
 };
 
 enum ph_entry {
-    PH_ENTRY_UNKNOWN, /* of a message that an earlier release queued */
+    PH_ENTRY_UNKNOWN, /* of a queued message whose record is damaged */
 #define PH_ORIGIN_RULE(...)
 #define PH_ORIGIN(id, ...) PH_ENTRY_##id,
 #include "delivery/origins.def"
@@ -34,7 +34,7 @@ struct ph_entry_info {
     const char *source;
     unsigned rules; /* of enum ph_origin_rule */
 };
-/* Returns the row of PH_ENTRY_UNKNOWN for a number that a later release stored. */
+/* Returns the row of PH_ENTRY_UNKNOWN for any other number. */
 const struct ph_entry_info *ph_entry_info(unsigned entry);
 /* Reports whether ENTRY is trusted with any sender, or has checked it against a login, which IS_VERIFIED says. */
 bool ph_origin_proves_sender(unsigned entry, bool is_verified);

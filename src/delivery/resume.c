@@ -26,32 +26,9 @@ struct run {
     bool has_local;
 };
 
-/* Earlier releases marked nothing, and counted a delayed message when it was submitted. */
-static unsigned marks_of(const struct ph_queue_message *message)
-{
-    return message->origin.entry == PH_ENTRY_UNKNOWN && message->not_before_us != 0
-               ? PH_QUEUE_UNEXPANDED | PH_QUEUE_ADMITTED
-               : message->marks;
-}
-
-static enum ph_entry entry_of(const struct ph_queue_message *message)
-{
-    const unsigned entry = message->origin.entry;
-    if (entry != PH_ENTRY_UNKNOWN && entry < PH_ENTRY_COUNT) {
-        return (enum ph_entry)entry;
-    }
-    return message->user[0] != '\0' ? PH_ENTRY_JMAP : PH_ENTRY_SMTP;
-}
-
-void ph_delivery_infer_origin(struct ph_queue_message *message)
-{
-    message->marks = marks_of(message);
-    message->origin.entry = entry_of(message);
-}
-
 bool ph_delivery_needs_resuming(const struct ph_queue_message *message)
 {
-    return (marks_of(message) & (PH_QUEUE_UNEXPANDED | PH_QUEUE_ROUTED)) != 0;
+    return (message->marks & (PH_QUEUE_UNEXPANDED | PH_QUEUE_ROUTED)) != 0;
 }
 
 /* Checks that USER may still send as the local ADDRESS, which means the account that had it when MESSAGE was queued. */
@@ -84,7 +61,7 @@ int ph_delivery_check_queued_sender(struct ph_deliveries *deliveries, const stru
                                     struct ph_error *err)
 {
     const struct ph_deliveries_options *options = &deliveries->options;
-    const unsigned rules = ph_entry_info(entry_of(message))->rules;
+    const unsigned rules = ph_entry_info(message->origin.entry)->rules;
     PH_LOCAL_ARENA(arena);
     struct ph_bytes user = {0};
     if ((rules & PH_ORIGIN_LOGGED_IN) == 0 || !ph_queued_user(options->accounts, message, &arena, &user) ||
@@ -116,11 +93,11 @@ static struct ph_queue_result result_of(int code, const char *text, struct ph_ar
 static void begin(struct run *run, struct ph_deliveries *deliveries)
 {
     const struct ph_queue_message *message = run->message;
-    const unsigned marks = marks_of(message);
+    const unsigned marks = message->marks;
     struct ph_arena *arena = run->out->arena;
     struct ph_network client;
     struct ph_address peer = {.family = PH_ADDRESS_IP};
-    struct ph_origin origin = {.entry = entry_of(message),
+    struct ph_origin origin = {.entry = (enum ph_entry)message->origin.entry,
                                .by.trace = message->origin.trace[0] == '\0' ? NULL : message->origin.trace};
     if (!ph_queued_user(deliveries->options.accounts, message, arena, &origin.account)) {
         origin.account = PH_BYTES("");

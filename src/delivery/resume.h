@@ -17,8 +17,6 @@ struct ph_resumption {
     unsigned count;
 };
 
-/* Sets the entry and the marks of a MESSAGE that an earlier release queued without them. */
-void ph_delivery_infer_origin(struct ph_queue_message *message);
 /* Adds COPY, which repeats a queued message for its failed recipients, to PLAN as PH_HOLD_UNDELIVERABLE. It has passed the pipeline
  * with its origin already, and only an administrator can release it. */
 int ph_enqueue_undeliverable(struct ph_deliveries *deliveries, struct ph_plan *plan,

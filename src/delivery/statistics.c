@@ -6,7 +6,7 @@
  *     statistics SERVER hour N    {"period": hours since 1970, "counts": {DOMAIN: [received, sent, refused, spam, bounced]}}
  *     statistics SERVER day N     the same for a day; in both, the domain "" is the site
  *
- * A missing count is 0, and a surplus one is ignored: 0.2.0 has only the first four.
+ * A missing count is 0, and a surplus one is ignored.
  *
  * N is the period modulo the number of periods, so a new period replaces the oldest, and a write costs the same number of
  * statements for any number of domains. Rows hold totals, so a write can be repeated. If two servers change the list of

@@ -70,7 +70,7 @@ enum ph_queue_mark {
 
 enum { PH_QUEUE_CLIENT_MAX = 48 };
 
-/* What delivery/origin.h says about a message. It is all zero for one that an earlier release queued. */
+/* What delivery/origin.h says about a message. It is all zero for one whose record is damaged. */
 struct ph_queue_origin {
     unsigned entry;
     char trace[PH_UUID_TEXT_LEN + 1];

@@ -7,8 +7,8 @@
  *     a result: state, is_remote_reply, status, host, reply
  *     checksum of all the above (8 bytes, little-endian)
  *
- * The origin is stored as a last, canceled recipient with an empty address, which earlier releases keep and otherwise ignore. Its
- * ORCPT is "ENTRY MARKS HOLD TRACE CLIENT MESSAGE-ID", with "-" for an empty word, and its reply is the text of the hold. Its host
+ * The origin is stored as a last, canceled recipient with an empty address.
+ * Its ORCPT is "ENTRY MARKS HOLD TRACE CLIENT MESSAGE-ID", with "-" for an empty word, and its reply is the text of the hold. Its host
  * is the id of a bounce's held copy, or else the From address, or empty. A space and the owner follow, unless that is the user.
  */
 #include "queue/record.h"
@@ -100,7 +100,7 @@ static void put_recipients(struct ph_buf *out, const struct ph_queue_message *me
     const size_t reply_max =
         text_max - host_max < PH_QUEUE_REPLY_MAX ? text_max - host_max : PH_QUEUE_REPLY_MAX - 1;
     const struct ph_queue_result *previous = &no_result;
-    const bool has_origin = message->origin.entry != 0 && message->recipient_count < PH_QUEUE_RECIPIENTS_MAX;
+    const bool has_origin = message->origin.entry != 0;
     put_number(out, message->recipient_count + has_origin);
     for (unsigned i = 0; i < message->recipient_count; i++) {
         const struct ph_queue_recipient *recipient = &message->recipients[i];
@@ -210,7 +210,7 @@ static struct ph_queue_result take_result(struct input *in)
 
 static void take_recipients(struct input *in, struct ph_queue_message *message)
 {
-    uint64_t count = take_number(in, PH_QUEUE_RECIPIENTS_MAX);
+    uint64_t count = take_number(in, PH_QUEUE_RECIPIENTS_MAX + 1); /* with the origin */
     if (in->is_malformed || count == 0 || count > in->rest.len / RECIPIENT_BYTES_MIN) {
         in->is_malformed = true;
         return;
@@ -244,7 +244,6 @@ static void next_text(struct ph_bytes *words, char *out, size_t size)
     }
 }
 
-/* An earlier release may have released the message, and left the reason of its hold. */
 static void take_origin(struct ph_queue_message *message)
 {
     const struct ph_queue_recipient *last = &message->recipients[message->recipient_count - 1];

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "queue/record.h"
+#include "base/mem.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -53,7 +54,30 @@ static void format_1_is_read_and_written(void **state)
     ph_buf_fini(&record);
 }
 
-/* The origin is a canceled recipient without an address, so that earlier releases keep it. */
+static void a_message_with_the_most_recipients_keeps_its_origin(void **state)
+{
+    (void)state;
+    struct ph_buf record = PH_BUF(SIZE_MAX);
+    struct ph_queue_snapshot read;
+    struct ph_queue_recipient *recipients = ph_alloc(PH_QUEUE_RECIPIENTS_MAX * sizeof *recipients);
+    for (unsigned i = 0; i < PH_QUEUE_RECIPIENTS_MAX; i++) {
+        recipients[i] = (struct ph_queue_recipient){.address = "a@b", .original = ""};
+    }
+    const struct ph_queue_message message = {.recipients = recipients,
+                                             .recipient_count = PH_QUEUE_RECIPIENTS_MAX,
+                                             .user = "",
+                                             .marks = PH_QUEUE_UNEXPANDED,
+                                             .origin.entry = 6};
+    ph_queue_record_encode(&(struct ph_queue_snapshot){.message = message}, &record);
+    assert_int_equal(ph_queue_record_decode(ph_buf_view(&record), &read, NULL), PH_OK);
+    assert_int_equal(read.message.recipient_count, PH_QUEUE_RECIPIENTS_MAX);
+    assert_true(read.message.origin.entry == 6 && read.message.marks == PH_QUEUE_UNEXPANDED);
+    free(read.message.recipients);
+    free(recipients);
+    ph_buf_fini(&record);
+}
+
+/* The origin is a canceled recipient without an address. */
 static void the_origin_survives_as_a_last_recipient(void **state)
 {
     (void)state;
@@ -126,6 +150,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(format_1_is_read_and_written),
+        cmocka_unit_test(a_message_with_the_most_recipients_keeps_its_origin),
         cmocka_unit_test(the_origin_survives_as_a_last_recipient),
         cmocka_unit_test(damaged_truncated_and_newer_records_are_refused),
     };

@@ -145,6 +145,13 @@ def test_mail_over_a_sending_limit_stays_held(hosting):
     assert caller.status("DELETE", f"/mailQueues/outgoing/mails/{held['id']}") == 204
 
 
+def test_a_task_on_the_whole_queue_stays_within_the_own_domains(hosting):
+    site, caller = hosting.site, hosting.caller
+    for action, held in (("hold", [hosting.own["queued"]]), ("release", [])):
+        assert caller.finish(caller.send("POST", f"/mailQueues/outgoing/mails?action={action}"))["status"] == "completed"
+        assert [one["id"] for one in site.queue("--state", "held")] == held
+
+
 def test_access_and_reads_are_in_the_audit_of_the_user(hosting):
     site, other = hosting.site, hosting.other
     user, group = f"audited@{OTHER}", f"team@{OTHER}"

@@ -168,8 +168,7 @@ def check_the_james_route_follows_the_expires_field(site):
     site.add(ANN, BOB)
     receive_expiring(site, ANN, BOB)
     api = Lists(site.server)
-    assert api.status("DELETE", "messages") == 400
-    site.run("task", "await", api.request("DELETE", "messages", byExpiresHeader="", olderThan="1d")["taskId"])
+    assert api.status("DELETE", "messages") == api.status("DELETE", "messages", byExpiresHeader="", olderThan="1d") == 400
     site.run("task", "await", api.request("DELETE", "messages", byExpiresHeader="", user=ANN)["taskId"])
     assert site.inbox(ANN) == ["future", "none", "unreadable"] and len(site.inbox(BOB)) == 5
 

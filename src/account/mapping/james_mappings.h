@@ -9,7 +9,7 @@
  *
  * There are three additions. An unknown "name+tag" is tried without its tag. A catch-all in the form that Posthouse writes
  * ("*@domain" with aliases only) does not take the mail of users. An alias, group or forward that closes a loop is skipped,
- * because earlier releases stored such loops and delivered to their other targets.
+ * so that the other targets of a stored loop still get their mail.
  *
  * Threads: any. Blocking: the store.
  */

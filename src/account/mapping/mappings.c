@@ -39,7 +39,7 @@ static const struct {
 enum { TYPE_COUNT = sizeof types / sizeof types[0] };
 static const char DOMAIN_PREFIX[] = "domainAlias:"; /* of an alias to "@domain", stored without the "@" */
 
-static const char DISCARD[] = "discard:"; /* a type of its own, which older releases ignore */
+static const char DISCARD[] = "discard:"; /* a type of its own */
 
 static bool discards(const struct ph_mapping *mapping)
 {
@@ -127,7 +127,7 @@ static int collect(struct ph_bytes mapping, void *ctx)
     return 0;
 }
 
-/* Far more than PH_MAPPING_TARGETS_MAX addresses need: James and older versions store groups of any size. */
+/* Far more than PH_MAPPING_TARGETS_MAX addresses need: James stores groups of any size. */
 enum { MAPPINGS_BYTES_MAX = 64 * 1024 * 1024 };
 
 int ph_accounts_read_mappings(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
@@ -400,11 +400,9 @@ static int check_source(struct ph_accounts *accounts, const struct ph_mapping *m
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-/* Servers of 0.2.0 ignore the mapping, so a catch-all would get the group's mail. The index is complete once they are gone. */
 static int check_following(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                            struct ph_error *err)
 {
-    bool is_ready = ph_db_traits(accounts->db)->is_local;
     if (!ph_bytes_eq(mapping->target, domain_part(mapping->source))) {
         return ph_fail(err, PH_EINVALID,
                        "a group can follow only its own domain: add a group of the other domain as a member");
@@ -414,12 +412,7 @@ static int check_following(struct ph_accounts *accounts, const struct ph_mapping
             err, PH_EINVALID,
             "a group cannot follow a domain with an LDAP directory, or in a keyspace shared with James");
     }
-    const int result = is_ready ? PH_OK : ph_store_index_is_complete(accounts->db, &is_ready, err);
-    return result != PH_OK || is_ready
-               ? result
-               : ph_fail(
-                     err, PH_EINVALID,
-                     "a group can follow a domain once every server is upgraded: run `posthouse schema finalize`");
+    return PH_OK;
 }
 
 static int check_target(struct ph_accounts *accounts, const struct ph_mapping *mapping,
@@ -670,7 +663,7 @@ int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *map
         result = ph_accounts_is_reserved(canonical.source)
                      ? PH_ENOTFOUND
                      : apply(accounts, &canonical, &arena, ph_store_mapping_remove, err);
-        /* An earlier release stored a target as it was typed. */
+        /* A stored target may be spelled as it was typed, as in a store that came from James. */
         const struct ph_spellings targets = ph_address_spellings(canonical.target, &arena);
         for (unsigned i = 1;
              result == PH_ENOTFOUND && i < targets.count && !ph_accounts_is_reserved(canonical.source); i++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A suspension has its author in its own value, where 0.2.0 reads and replaces it too. */
+/* A suspension has its author in its own value, so both change in one write. */
 #include "admin/account/account_authors.h"
 
 #include "base/json.h"

@@ -366,7 +366,7 @@ void ph_account_await_servers(const struct ph_admin *admin, uint64_t since_us)
     }
 }
 
-/* A removal by an earlier release, at REMOVED_US, has left the name its mailbox ids. */
+/* Reports whether the name still has the mailbox ids of the holder who gave it up at REMOVED_US. */
 static bool lacks_salt(const struct ph_account_job *job, uint64_t removed_us)
 {
     struct ph_bytes salt = {0};
@@ -405,7 +405,7 @@ int ph_account_prepare_name(const struct ph_account_job *job)
     if (result != PH_ENOTFOUND) {
         return result;
     }
-    /* A holder without a row is left by an interrupted addition, and by a removal with an earlier release. */
+    /* An interrupted addition leaves a holder without a row, and then the name lacks its salt too. */
     result =
         ph_identity_is_vacant(states, job->user) ? PH_OK : ph_identity_vacate(states, job->user, job->err);
     ph_identity_former(states, job->user, job->arena, &former);

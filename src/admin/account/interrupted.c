@@ -117,7 +117,6 @@ static void add_name(struct ph_bytes name, struct ph_bytes value, void *ctx)
                   ph_arena_bytes(names->arena, ph_bytes_first(name, ph_bytes_find(name, '\t'))));
 }
 
-/* A rename by 0.2.0 holds no claim and records no option, so it is left alone while that release may run. */
 static int complete_claimed(const struct ph_account_job *job, struct ph_bytes claimed_to)
 {
     struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
@@ -127,9 +126,8 @@ static int complete_claimed(const struct ph_account_job *job, struct ph_bytes cl
     if (ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user, NULL, NULL)) {
         PH_TRY(ph_account_remove(job, NULL));
     } else if (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, job->user, job->arena, &to) &&
-               ph_bytes_eq(to, claimed_to) &&
-               (ph_account_state_get(states, PH_ACCOUNT_MOVING_ALIAS, job->user, job->arena, &alias) ||
-                !ph_db_traits(job->admin->db)->is_local)) {
+               ph_bytes_eq(to, claimed_to)) {
+        (void)ph_account_state_get(states, PH_ACCOUNT_MOVING_ALIAS, job->user, job->arena, &alias);
         PH_TRY(ph_user_rename(job->admin, job->user, to, !ph_bytes_eq(alias, PH_BYTES("no")), job->err));
     } else {
         return PH_OK;

@@ -23,8 +23,6 @@
 
 #define ADMINISTRATOR PH_BYTES("admin:")
 #define TOKEN PH_BYTES("token:")
-#define RECORDED \
-    PH_BYTES("link") /* the `via` of the session. A link of 0.3.0 has another one, and no record. */
 
 static const char *text_of(const struct ph_account_job *job, struct ph_bytes text)
 {
@@ -69,7 +67,7 @@ int ph_link_make(const struct ph_account_job *job, const struct ph_admin_request
 {
     const struct ph_admin *admin = job->admin;
     struct ph_account_states *states = ph_accounts_states(admin->accounts);
-    struct ph_web_session session = {.user = job->user, .page = PH_WEB_INVITATION, .via = RECORDED};
+    struct ph_web_session session = {.user = job->user, .page = PH_WEB_INVITATION, .via = PH_BYTES("link")};
     const char *maker = request->actor == NULL ? "local" : request->actor;
     if (ph_bytes_starts(ph_bytes_str(maker), ADMINISTRATOR)) {
         const struct ph_bytes key =
@@ -273,27 +271,9 @@ int ph_link_check(const struct ph_account_job *job, const struct ph_link *link)
     return check_maker(job, &record, link->user);
 }
 
-/* The maker of a link of 0.3.0 is unknown, so it must open no role. Its `via` has a hash of the customer's name. */
-static int check_unrecorded(const struct ph_account_job *job, const struct ph_web_session *session)
-{
-    struct ph_role role;
-    const struct ph_bytes customer =
-        ph_customer_name(job->admin->accounts, ph_domain_of(session->user), job->arena);
-    const char *via = customer.len == 0 ? "user"
-                                        : ph_arena_printf(job->arena, "user %016" PRIx64,
-                                                          (uint64_t)XXH3_64bits(customer.ptr, customer.len));
-    return ph_bytes_eq(session->via, ph_bytes_str(via)) &&
-                   !ph_role_get(job->admin->accounts, session->user, job->arena, &role)
-               ? PH_OK
-               : PH_EDENIED;
-}
-
 int ph_link_check_session(const struct ph_account_job *job, const struct ph_web_session *session)
 {
     PH_TRY(ph_account_learn_changes(job->admin, job->err));
-    if (!ph_bytes_eq(session->via, RECORDED)) {
-        return check_unrecorded(job, session);
-    }
     struct ph_link link = {name_of(job, session)};
     if (!ph_account_state_get(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_LINK, link.name,
                               job->arena, &link.value)) {

@@ -145,7 +145,7 @@ bool ph_rule_names_eq(const struct ph_rule_field *field, struct ph_bytes a, stru
     if ((field->forms & PH_FORM_MAILBOXES) != 0) {
         return ph_unicode_eq(a, b);
     }
-    /* Two accounts of an earlier release may differ only in case. */
+    /* The stored names of two accounts may differ only in case. */
     return (field->forms & PH_FORM_USER) == 0 && has_byte(a, '@') ? ph_address_eq(a, b) : ph_bytes_eq(a, b);
 }
 

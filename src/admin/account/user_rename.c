@@ -149,7 +149,7 @@ static int end(struct renaming *r)
     return PH_OK;
 }
 
-/* Reports whether the rename was finished earlier, and the account still has the new name. Early releases recorded no holders. */
+/* Reports whether the rename was finished earlier, and the account still has the new name. Without recorded holders, the name decides. */
 static bool is_done(struct renaming *r)
 {
     struct ph_former_holders former;

@@ -89,10 +89,9 @@ static void add_links(json_t *list, const char *data_directory)
     }
     if (bytes > 0) {
         add(list,
-            json_sprintf(
-                "%llu MiB of segments have other hard links, as earlier releases made for backups, so "
-                "deleting their mail frees nothing: move those backups to another disk",
-                mebibytes(bytes)),
+            json_sprintf("%llu MiB of segments have other hard links, such as those of backups, so "
+                         "deleting their mail frees nothing: move those backups to another disk",
+                         mebibytes(bytes)),
             json_sprintf("find %s -type f -links +1", path));
     }
 }

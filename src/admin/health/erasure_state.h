@@ -10,7 +10,7 @@ struct ph_erasure_state {
     uint64_t started_ms;  /* of the last erasure that removed all dead data from the store itself */
     uint64_t source_ms;   /* in a backup's copy: the started_ms of the source's erasure that it repeated */
     uint64_t complete_ms; /* the start of the last erasure that reported nothing as left */
-    uint64_t wanted_ms;   /* when the first erasure became due; releases up to 0.3.0 ignore and drop it */
+    uint64_t wanted_ms;   /* when the first erasure became due */
 };
 
 int ph_erasure_state_get(struct ph_db *db, struct ph_erasure_state *out_state,

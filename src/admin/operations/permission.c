@@ -93,10 +93,10 @@ int ph_admin_check_names(const struct ph_grant *grant, const char *operation, co
 }
 
 static int check_domains(const struct ph_admin *admin, const struct ph_admin_request *request,
-                         bool can_narrow, struct ph_error *err)
+                         struct ph_error *err)
 {
     const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
-    bool is_confined = can_narrow && (declaration->flags & PH_OP_NARROWS) != 0;
+    bool is_confined = (declaration->flags & PH_OP_NARROWS) != 0;
     int result = ph_admin_check_names(request->grant, request->operation, request->arguments, err);
     const char *key = NULL;
     json_t *value = NULL;
@@ -306,8 +306,7 @@ int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *
     }
     PH_TRY(ph_admin_check_scopes(request->grant, checked.operation, err));
     if (ph_grant_is_limited(request->grant)) {
-        /* A server of an earlier release may take a task over and ignore its domains, so its arguments must confine it too. */
-        PH_TRY(check_domains(admin, &checked, !is_task, err));
+        PH_TRY(check_domains(admin, &checked, err));
     }
     PH_TRY(check_closed(admin, &checked, err));
     PH_TRY(check_own_factor(admin, &checked, err));

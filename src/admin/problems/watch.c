@@ -149,10 +149,8 @@ static void learn(const struct ph_log *log, const json_t *row, bool is_own, bool
                                      .settings = (uint32_t)ph_json_number(item, "settings"),
                                      .bytes = (uint64_t)ph_json_number(item, "bytes"),
                                      .since_us = (uint64_t)ph_json_number(item, "since_s") * 1000000,
-                                     .last_us = (uint64_t)ph_json_number(item, "last_s") * 1000000};
-        const char *code =
-            ph_json_text(item, "code"); /* releases up to 0.3.0 store neither this nor last_us */
-        problem.last_us = code != NULL ? (uint64_t)ph_json_number(item, "last_us") : problem.last_us;
+                                     .last_us = (uint64_t)ph_json_number(item, "last_us")};
+        const char *code = ph_json_text(item, "code"); /* without one, the name of the kind decides */
         for (problem.id = 0; problem.id < PH_PROBLEM_COUNT && (is_own || ph_json_flag(item, "of_site"));
              problem.id++) {
             const struct ph_problem_kind *kind = &ph_problem_kinds[problem.id];

@@ -2,6 +2,7 @@
 #include "admin/recovery/copy_release.h"
 
 #include "account/identity.h"
+#include "account/subject.h"
 #include "admin/account/account_data.h"
 #include "admin/account/user_rename.h"
 #include "admin/recovery/lost_access.h"
@@ -203,6 +204,7 @@ int ph_copy_release(const struct ph_admin *admin, const struct ph_copy_release *
         complete_all(&s, PH_ACCOUNT_REMOVING);
         complete_all(&s, PH_ACCOUNT_MOVING_TO);
     }
+    result = result == PH_OK && is_copy ? ph_subjects_index(admin->accounts, err) : result;
     struct ph_buf access = PH_BUF(SIZE_MAX);
     if (result == PH_OK && is_copy && !options->is_for_cluster) {
         struct ph_error cause = {0};

@@ -78,7 +78,6 @@ function refusal(text) {
 // Returns {key, view, name, tab} for the fragment of an address. Without a section, it is the first that the caller may use.
 export function locate(hash) {
   const [, given = "", name = "", tab = ""] = hash.split("?")[0].split("/");
-  if (given === "history") return locate(`#/users/${name}/history`); // the address in earlier releases
   const sections = GROUPS.flatMap(([, members]) => members);
   const section = sections.find(given === "" ? isAllowed : ([key]) => key === given);
   if (given !== "" && !section) return { view: refusal("The console has no such page.") };

@@ -516,7 +516,6 @@ int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
     server->admin.routes = server->outbound.routes;
     server->inbound.auth.reports = server->outbound.dmarc_reports;
     if (result == PH_OK) {
-        ph_auth_prepare_subjects(server->layers.auth);
         result = ph_account_watch_new(&server->admin, &server->account_watch, err);
     }
     if (result == PH_OK) {

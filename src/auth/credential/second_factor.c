@@ -44,7 +44,7 @@ enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct p
     enum ph_second_factor factor = PH_SECOND_FACTOR_NONE;
     if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SECOND_FACTOR,
                              ph_identity_key(ph_accounts_states(accounts), user, &arena), &arena, &name)) {
-        /* The factor of a later release turns the password off too. */
+        /* An unknown factor turns the password off too. */
         factor = ph_bytes_eq(name, ph_bytes_str(names[PH_SECOND_FACTOR_TOTP])) ? PH_SECOND_FACTOR_TOTP
                                                                                : PH_SECOND_FACTOR_OIDC;
     }

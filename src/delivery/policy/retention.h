@@ -18,8 +18,7 @@
 #define PH_RETENTION_PREFIX "m:" /* of a key; a stored name, a special use such as "\Trash", or "*" follows */
 #define PH_RETENTION_ALL "*"
 #define PH_RETENTION_NEVER "never"
-#define PH_RETENTION_EXPIRES \
-    "expires" /* a value, or its word after the days; release 0.2.0 deletes nothing by such a rule */
+#define PH_RETENTION_EXPIRES "expires" /* a value, or its word after the days */
 
 enum { PH_RETENTION_DAYS_MAX = 36500 };
 

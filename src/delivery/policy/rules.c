@@ -20,7 +20,7 @@ bool ph_rules_exist(struct ph_accounts *accounts, enum ph_account_state kind)
     return ph_account_state_is_used(ph_accounts_states(accounts), kind);
 }
 
-/* What users can store on their own page counts as theirs, so that they keep the entries of an earlier release. */
+/* The usual author of what users can store on their own page is the user. */
 static struct ph_authored authored_of(enum ph_account_state kind, const struct ph_rule *rule)
 {
     const struct ph_record_kind *record = ph_record_kind((int)kind);

@@ -66,18 +66,14 @@ static int submit(struct ph_delivery *delivery, const struct ph_dsn *dsn, struct
     return result;
 }
 
-/* Releases that stored no origin set the user only for a submission. */
 static struct ph_origin origin_of_report(const struct ph_queue_message *message)
 {
     const struct ph_queue_origin *cause = &message->origin;
-    return (struct ph_origin){
-        .entry = PH_ENTRY_REPORT,
-        .by.trace = cause->trace[0] == '\0' ? NULL : cause->trace,
-        .owner = ph_term_domain(ph_bytes_str(ph_queue_owner(message))),
-        .has_proven_recipient =
-            cause->entry == PH_ENTRY_UNKNOWN
-                ? message->user[0] != '\0'
-                : ph_origin_proves_sender(cause->entry, (message->marks & PH_QUEUE_SENDER_VERIFIED) != 0)};
+    return (struct ph_origin){.entry = PH_ENTRY_REPORT,
+                              .by.trace = cause->trace[0] == '\0' ? NULL : cause->trace,
+                              .owner = ph_term_domain(ph_bytes_str(ph_queue_owner(message))),
+                              .has_proven_recipient = ph_origin_proves_sender(
+                                  cause->entry, (message->marks & PH_QUEUE_SENDER_VERIFIED) != 0)};
 }
 
 static int deliver(struct ph_undeliverable *mail, struct ph_error *err)

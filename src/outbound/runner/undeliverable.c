@@ -4,7 +4,7 @@
  * the others are still retried.
  *
  * The copy is stored with the bounce, and before the failures are recorded. Only the success of the bounce deletes it. So whatever
- * else happens to the bounce (a refusal, its expiry, its deletion, a crash, a server of an earlier release), the mail stays held.
+ * else happens to the bounce (a refusal, its expiry, its deletion, a crash), the mail stays held.
  *
  * Anyone can cause such mail with a forged sender, so its total size is limited. Mail of a user or a local program is held even
  * above the limit, so that a stranger cannot cause its loss. So is that of a customer who has little of it.
@@ -103,7 +103,6 @@ static int read_content(struct ph_undeliverable *mail, struct ph_error *err)
 static struct ph_queue_message describe_copy(const struct ph_dsn *dsn, struct ph_arena *arena)
 {
     struct ph_queue_message copy = *dsn->message;
-    ph_delivery_infer_origin(&copy); /* the reason of a hold is stored with the origin */
     copy.origin.hold_text = NULL;
     copy.attempts++;
     copy.recipients = ph_arena_alloc(arena, dsn->entry_count * sizeof *copy.recipients);

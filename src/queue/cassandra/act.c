@@ -289,9 +289,7 @@ static void ask_for_group(struct acting *acting, struct ph_lane_message *message
 {
     struct ph_lane_request request = {.lane = messages[first].owner, .action = acting->action};
     size_t places[PH_LANE_BATCH];
-    const size_t room =
-        PH_LANE_BATCH - (acting->action > PH_QUEUE_CANCEL ? 1 : 0); /* see ph_lane_request_post */
-    for (size_t i = first; i < count && request.count < room; i++) {
+    for (size_t i = first; i < count && request.count < PH_LANE_BATCH; i++) {
         if (messages[i].exists && ph_uuid_eq(&messages[i].owner, &request.lane)) {
             messages[i].exists = false; /* it is in no further group */
             places[request.count] = i;

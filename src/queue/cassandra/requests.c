@@ -39,16 +39,10 @@ int ph_lane_request_post(struct ph_lane_journal *journal, struct ph_lane_request
     }
     request->id = ph_uuid_gen_next(&ids);
     ph_uuid_gen_fini(&ids);
-    /* An owner of an earlier release would refuse the other kinds of hold. So the kind is a byte after the ids, which it ignores. */
-    const bool has_kind = request->action > PH_QUEUE_CANCEL;
-    const enum ph_queue_action action = has_kind ? PH_QUEUE_HOLD : request->action;
-    const size_t len = request->count * sizeof request->messages[0];
-    uint8_t messages[sizeof request->messages + 1];
-    memcpy(messages, request->messages, len);
-    messages[len] = (uint8_t)request->action;
+    const struct ph_bytes messages =
+        ph_bytes_of(request->messages, request->count * sizeof request->messages[0]);
     const int result = ph_lane_write(journal->db, err, PH_STMT_LANE_REQUEST_PUT, ph_uuid_value(&partition),
-                                     ph_uuid_value(&request->id),
-                                     ph_blob(ph_bytes_of(messages, len + has_kind)), ph_i64(action));
+                                     ph_uuid_value(&request->id), ph_blob(messages), ph_i64(request->action));
     if (result == PH_OK || result == PH_EUNKNOWN_OUTCOME) {
         /* The extra second allows for the clocks of Cassandra's nodes. */
         request->expires_ms = ph_lane_now_ms() + ((REQUEST_SECONDS + 1) * UINT64_C(1000));
@@ -122,14 +116,12 @@ static bool read_request(const struct ph_rows *rows, struct ph_lane_request *req
     struct ph_bytes messages;
     int64_t action;
     if (!ph_row_bytes(rows, COLUMN_MESSAGES, &messages) || !ph_row_i64(rows, COLUMN_ACTION, &action) ||
-        messages.len > sizeof request->messages || action < 0 || action > PH_QUEUE_CANCEL) {
+        messages.len > sizeof request->messages || action < 0 || action >= PH_QUEUE_ACTION_COUNT) {
         return false;
     }
     memcpy(request->messages, messages.ptr, messages.len);
     request->count = messages.len / sizeof request->messages[0];
-    const uint8_t kind = messages.len % sizeof request->messages[0] == 1 ? messages.ptr[messages.len - 1] : 0;
-    request->action =
-        (enum ph_queue_action)(kind > PH_QUEUE_CANCEL && kind < PH_QUEUE_ACTION_COUNT ? kind : action);
+    request->action = (enum ph_queue_action)action;
     return true;
 }
 

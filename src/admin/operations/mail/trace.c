@@ -7,7 +7,7 @@
  * 2. Collect the events of their trace ids. These name the stored copies and the queue ids.
  * 3. Collect the events that have only one of those ids, such as reads and deletions.
  *
- * Lines of earlier releases have no trace id, so each of their copies is a message of its own.
+ * In lines without a trace id, each copy is a message of its own.
  */
 #include "admin/operations/functions.h"
 #include "admin/operations/mail/history_collect.h"
@@ -39,9 +39,7 @@ static int take_match(void *ctx, json_t *event)
     /* The line may have had the id in text that a sender chose. */
     const bool has_id =
         id.len == 0 || ph_bytes_eq(key, id) || ph_bytes_eq(ph_history_text(event, "message"), id);
-    /* A server of an earlier release may ignore this filter. */
-    const bool is_wanted = ph_trace_filter_has_event(selection->filter, ph_history_text(event, "event"));
-    if (has_id && is_wanted && ph_history_lookup(selection->seen, key) == NULL &&
+    if (has_id && ph_history_lookup(selection->seen, key) == NULL &&
         ph_history_is_visible(&selection->filter->grant, selection->accounts, event)) {
         json_object_setn_new(selection->seen, (const char *)key.ptr, key.len, json_true());
         json_array_append_new(selection->matches, json_copy(event));

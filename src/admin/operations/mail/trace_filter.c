@@ -58,7 +58,7 @@ static bool is_in_range(const struct ph_history_line *line, const struct ph_time
            (uint64_t)unix_ms * 1000 < range->until_us;
 }
 
-bool ph_trace_filter_has_event(const struct ph_trace_filter *filter, struct ph_bytes event)
+static bool has_event(const struct ph_trace_filter *filter, struct ph_bytes event)
 {
     return filter->events.len == 0 || ph_bytes_has_word(filter->events, event);
 }
@@ -67,7 +67,7 @@ bool ph_trace_filter_matches(const struct ph_trace_filter *filter, const struct 
 {
     struct ph_bytes event;
     (void)ph_history_line_member(line, "event", &event);
-    return ph_trace_filter_has_event(filter, event) &&
+    return has_event(filter, event) &&
            (filter->id.len == 0 ||
             memmem(line->text.ptr, line->text.len, filter->id.ptr, filter->id.len) != NULL) &&
            (filter->message_id.len == 0 || has_message_id(line, filter->message_id)) &&

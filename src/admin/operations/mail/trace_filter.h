@@ -22,7 +22,6 @@ struct ph_trace_filter {
 
 /* PH_EINVALID: a wrong value, or no filter at all. */
 int ph_trace_filter_read(struct ph_operation *op, struct ph_trace_filter *out_filter) PH_MUST_USE;
-bool ph_trace_filter_has_event(const struct ph_trace_filter *filter, struct ph_bytes event);
 bool ph_trace_filter_matches(const struct ph_trace_filter *filter, const struct ph_history_line *line);
 
 #endif

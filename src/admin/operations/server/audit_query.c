@@ -32,7 +32,7 @@ static struct ph_bytes bytes_of(const json_t *value)
                                  : PH_BYTES("");
 }
 
-/* Records of earlier releases lack the member "access". */
+/* Not every record that gives access has the member "access", so the operation decides. */
 static bool gives_access(const json_t *record)
 {
     const char *operation = json_string_value(json_object_get(record, "operation"));
