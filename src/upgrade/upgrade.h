@@ -8,7 +8,7 @@
  *     look      reads the store's state, and checks that no process has it open; changes nothing
  *     begin     locks out earlier releases, records the origin, and adds the missing tables
  *     config    replaces the configuration file, and keeps a copy (upgrade/config.h)
- *     rows      opens the store and runs the steps of upgrade/steps.def
+ *     rows      opens the store, binds its encrypted values (upgrade/values.h), and runs the steps of upgrade/steps.def
  *     finish    removes the record of `begin`, after which servers open the store
  *
  * Threads: one. All calls block.

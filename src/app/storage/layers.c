@@ -51,6 +51,7 @@
 #include "queue/queue.h"
 #include "store/mailbox/counter.h"
 #include "task/check/history_last.h"
+#include "upgrade/values.h"
 
 char *ph_layers_path(const struct ph_config *config, const char *name)
 {
@@ -556,6 +557,9 @@ static int open_all(struct ph_layers *layers, struct ph_error *err)
     if (result == PH_OK) {
         result = ph_app_encryption_open(config, layers->db, &layers->cipher, err);
     }
+    if (result == PH_OK && layers->upgrade != NULL && layers->upgrade->origin.has_unbound_values) {
+        result = ph_upgrade_bind_values(layers->db, layers->upgrade->report, err);
+    }
     if (result ==
         PH_OK) { /* before the segments are opened: those that this database lacks would be removed */
         result = ph_store_record_check(layers->record, layers->db, config->root->data_dir, err);
@@ -648,14 +652,22 @@ int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, con
     return PH_OK;
 }
 
+int ph_layers_open_upgrading(struct ph_layers *layers, const struct ph_config *config,
+                             const struct ph_log *log, const struct ph_upgrade *upgrade, struct ph_error *err)
+{
+    PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
+    *layers = (struct ph_layers){
+        .config = config, .log = log, .is_brief = true, .overruled = record, .upgrade = upgrade};
+    const int result = open_all(layers, err);
+    layers->overruled = NULL;
+    layers->upgrade = NULL;
+    return result;
+}
+
 int ph_layers_open_restored(struct ph_layers *layers, const struct ph_config *config,
                             const struct ph_log *log, struct ph_error *err)
 {
-    PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
-    *layers = (struct ph_layers){.config = config, .log = log, .is_brief = true, .overruled = record};
-    const int result = open_all(layers, err);
-    layers->overruled = NULL;
-    return result;
+    return ph_layers_open_upgrading(layers, config, log, NULL, err);
 }
 
 int ph_layers_open_mirror(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,

@@ -14,6 +14,8 @@
 #include "delivery/notice/quota_text.h"
 #include "mailbox/history.h"
 
+struct ph_upgrade;
+
 struct ph_layers {
     const struct ph_config *config; /* borrowed until the layers are closed */
     const struct ph_log *log;
@@ -24,6 +26,7 @@ struct ph_layers {
     bool is_mirror;                          /* the store is a mirror's copy */
     const struct ph_store_record *record;    /* used while opening; NULL: any store is accepted */
     const struct ph_store_record *overruled; /* used while opening, only to find lost commits; may be NULL */
+    const struct ph_upgrade *upgrade;        /* used while opening; may be NULL */
     struct ph_store_record
         *to_update; /* when the layers of a command are closed, if it has written; may be NULL */
     uint64_t writes_at_open;
@@ -58,6 +61,10 @@ int ph_layers_open_recorded(struct ph_layers *layers, const struct ph_config *co
 /* The same for `posthouse schema restored`, which accepts any store. Mail that an older database lacks is saved in lost/. */
 int ph_layers_open_restored(struct ph_layers *layers, const struct ph_config *config,
                             const struct ph_log *log, struct ph_error *err) PH_MUST_USE;
+/* Like ph_layers_open_restored, for UPGRADE. It first converts the encrypted values that the layers could not read. */
+int ph_layers_open_upgrading(struct ph_layers *layers, const struct ph_config *config,
+                             const struct ph_log *log, const struct ph_upgrade *upgrade,
+                             struct ph_error *err) PH_MUST_USE;
 /* The same for `posthouse mirror`, whose store may be new. */
 int ph_layers_open_mirror(struct ph_layers *layers, const struct ph_config *config, const struct ph_log *log,
                           struct ph_error *err) PH_MUST_USE;

@@ -98,6 +98,9 @@ static int mark_machine(struct run *run)
 static int convert_rows(struct run *run)
 {
     struct ph_upgrade upgrade = {.origin = run->origin, .report = run->report};
+    if (run->origin.has_unbound_values) {
+        ph_upgrade_say(run->report, "bind the encrypted values to their rows");
+    }
     if (run->report->is_dry_run) {
         return ph_upgrade_rows(&upgrade, run->err);
     }
@@ -110,7 +113,7 @@ static int convert_rows(struct run *run)
     ph_layers_log(&config, &log);
     log.level = log.level < PH_LOG_WARNING ? PH_LOG_WARNING : log.level;
     PH_LOCAL(ph_layers_close) struct ph_layers layers = {0};
-    PH_TRY(ph_layers_open_restored(&layers, &config, &log, run->err));
+    PH_TRY(ph_layers_open_upgrading(&layers, &config, &log, &upgrade, run->err));
     const struct ph_admin admin = ph_layers_admin(&layers);
     upgrade.admin = &admin;
     return ph_upgrade_rows(&upgrade, run->err);
