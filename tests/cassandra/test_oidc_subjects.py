@@ -34,10 +34,12 @@ def test_bindings_without_an_index(people, session):
             if key == "/oidc" and subject in names:
                 session.execute(f"UPDATE {table} SET value = %s WHERE mailboxId = %s AND key = %s",
                                 [f"{issuer}\n{names[subject]}", account, key])
-        # A keyspace that release 0.2.0 can open has no record of a finished fill.
-        session.execute(f"DELETE FROM {people.server.config['cassandra']['keyspace']}.taskprogress WHERE name = 'oidc-index'")
-        people.server.restart()
-        people.twin.restart()
+        people.server.stop()
+        people.twin.stop()
+        session.execute(f"INSERT INTO {people.server.config['cassandra']['keyspace']}.settings (name, value) VALUES ('upgrade', '4 bound')")
+        people.server.cli("schema", "upgrade", timeout=300)
+        people.server.start()
+        people.twin.start()
 
     subjects.check_bindings_without_an_index(people, rename_subjects)
 

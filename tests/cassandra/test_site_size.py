@@ -19,7 +19,6 @@ from support import subjects
 from support.account import Account
 from support.identity_provider import MockProvider
 from support.posthouse import Server
-from support.process import until
 
 PASSWORD = "correct-horse-battery"
 MESSAGE = b"Subject: test\r\n\r\nText\r\n"
@@ -101,8 +100,6 @@ def measure_site(kept_keyspaces, meter, session, backup, accounts):
                 direct.user_add(user, PASSWORD)
             direct.cli("domain", "set", DOMAIN, "--user-limit", "100", "--total-messages", "1000")
             assert len(direct.cli("user", "list", "customer1.example").stdout.splitlines()) == USERS_PER_DOMAIN
-            direct.start()  # the first server of a keyspace reads all OIDC bindings
-            until(lambda: session.execute(f"SELECT name FROM {keyspace}.taskprogress WHERE name = 'oidc-index'").one(), 600)
 
         with contextlib.closing(Server(on_cassandra(meter, keyspace, profile="deferred") | subjects.settings(provider))) as server:
             with measure("start-up"):

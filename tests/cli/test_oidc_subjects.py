@@ -37,6 +37,8 @@ def test_bindings_without_an_index(people):
             # These fill the first page of the list of users.
             db.executemany("INSERT INTO user (name, domain, password, alg) SELECT ?, domain, password, alg FROM user LIMIT 1",
                            [(f"a{number}@{subjects.DOMAIN}",) for number in range(300)])
+            db.execute("PRAGMA user_version = 9")
+        people.server.cli("schema", "upgrade")
         people.server.start()
 
     subjects.check_bindings_without_an_index(people, rename_subjects)
@@ -51,7 +53,7 @@ def test_a_first_token_does_not_read_the_list_of_users(people):
     assert people.opens("first", first)
     before = statements()
     assert people.opens("second", second)
-    assert statements()["user_page"] == before["user_page"]
+    assert statements().get("user_page") == before.get("user_page")
 
 
 @pytest.mark.tsan
@@ -74,3 +76,12 @@ def test_a_restore_leaves_a_subject_with_its_new_account(people, tmp_path):
     result = people.server.cli("restore", tmp_path / "backup", "--user", gone)
     assert b"another account is bound" in result.stdout + result.stderr
     assert (people.subject_of(gone), people.subject_of(heir)) == (None, "passed on")
+
+
+def test_the_restore_of_a_partial_backup_indexes_its_subjects(people, tmp_path):
+    bound, other = people.add("saved", "unbound")
+    assert people.opens("in the backup", bound)
+    people.server.cli("backup", tmp_path / "backup", "--user", bound, "--user", other)
+    with contextlib.closing(Server(subjects.settings(people.provider), logins.listeners("admin"))) as server:
+        server.cli("restore", tmp_path / "backup")
+        assert f"bound to {bound}" in subjects.People(people.provider, server.start(), server).refusal("in the backup", other)

@@ -610,6 +610,11 @@ class Invitations(Kind):
         return links
 
     def check_soon(self, links):
+        if not base64.b64decode(invitation_of(links[self.LATE])["invitation"].removeprefix("invite_")).endswith(b"\nlink"):
+            # 0.3.0 did not record who made a link, so the upgrade ends its links.
+            assert [self.accept(link, "chosen-after") for link in links.values()] == [403] * 3
+            assert self.login(self.EARLY, "chosen-before") == self.login(self.LATE) == OK
+            return
         assert [self.accept(links[user], "chosen-after") for user in (self.EARLY, self.INVITED, self.INVITED)] == [403, 200, 403]
         assert self.login(self.EARLY, "chosen-before") == self.login(self.INVITED, "chosen-after") == OK
         assert Page(self.server).call("POST", "invitation", invitation_of(links[self.LATE]))["user"] == self.LATE

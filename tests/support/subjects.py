@@ -111,7 +111,7 @@ def check_a_binding_follows_the_account(people):
 
 
 def check_bindings_without_an_index(people, rename_subjects):
-    """`rename_subjects({old: new})` changes only the accounts' notes, which gives what release 0.2.0 stores, and restarts the servers."""
+    """`rename_subjects({old: new})` changes only the accounts' notes, which gives what release 0.2.0 stores, and upgrades the store."""
     old, fresh, thief, robbed = people.add("old", "fresh", "thief", "robbed")
     assert people.opens("1", old) and people.opens("2", thief) and people.opens("3", robbed)
     rename_subjects({"1": "early", "2": "twice", "3": "twice"})
