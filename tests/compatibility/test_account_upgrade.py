@@ -6,6 +6,7 @@ src/upgrade/values_contract_test.c has the details of the first, and cli/test_oi
 import contextlib
 import json
 import re
+import signal
 
 import pytest
 import stores
@@ -48,11 +49,11 @@ def test_queued_mail_gets_its_origin(tmp_path):
 @pytest.mark.unencrypted
 def test_a_problem_with_its_time_in_seconds_survives():
     with contextlib.closing(stores.make_server({})) as server:
-        server.start().stop()
-        now = stores.time_of(server)
-        item = {"kind": "front", "text": "the front process failed", "subject": "", "since_s": now - 60, "last_s": now - 30}
-        row = json.dumps({"server": "mx", "time": now, "interval": 60, "problems": [item]})
-        change(server, f"UPDATE annotation SET value = '{row}' WHERE key = '/server/local'")
+        server.start().stop(signal.SIGKILL)
+        problems.await_problems(server.start(), "unclean-end", "", True)
+        server.stop()
+        change(server, "UPDATE annotation SET value = json_remove(value, '$.problems[0].code', '$.problems[0].last_us') "
+                       "WHERE key = '/server/local' AND value ->> '$.problems[0].kind' = 'unclean-end'")
         rows(server, "PRAGMA user_version = 10")
         server.cli("schema", "upgrade")
-        problems.await_problems(server.start(), "front", "the front process failed", True)
+        problems.await_problems(server.start(), "unclean-end", "", True)

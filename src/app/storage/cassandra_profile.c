@@ -106,7 +106,7 @@ static int rekey(const struct ph_config *config, struct ph_cql_session *session,
     char text[TEXT_BYTES];
     ph_layers_log(config, &log);
     int result = ph_app_cassandra_open_as(config, keyspace, &log, &db, err);
-    result = result == PH_OK ? ph_app_encryption_open(config, db, &cipher, err) : result;
+    result = result == PH_OK ? ph_app_encryption_open(config, db, NULL, &cipher, err) : result;
     if (result == PH_OK) {
         const struct ph_rekey_options options = {
             .db = db, .clock = &ph_clock_system, .went_on = say_progress, .ctx = saying};

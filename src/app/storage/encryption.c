@@ -6,6 +6,7 @@
 #include "base/local.h"
 #include "db/sqlite/sqlite.h"
 #include "store/account/secret.h"
+#include "upgrade/values.h"
 
 int ph_app_encryption_prepare(const struct ph_config *config, struct ph_db_key_row *out_row,
                               struct ph_error *err)
@@ -49,18 +50,21 @@ static int check_data_key(struct ph_db *db, struct ph_error *err)
                          "\" of the table settings is from another store, or the table secret is damaged");
 }
 
-int ph_app_encryption_open(const struct ph_config *config, struct ph_db *db, struct ph_cipher **out_cipher,
-                           struct ph_error *err)
+int ph_app_encryption_open(const struct ph_config *config, struct ph_db *db, const struct ph_upgrade *upgrade,
+                           struct ph_cipher **out_cipher, struct ph_error *err)
 {
     struct ph_key_row row;
     *out_cipher = NULL;
-    int result = ph_key_row_read(db, &row, err);
-    result = result == PH_OK ? open_row(config, &row, out_cipher, err) : result;
-    if (*out_cipher != NULL) {
-        ph_db_set_cipher(db, *out_cipher);
-        result = check_data_key(db, err);
+    PH_TRY(ph_key_row_read(db, &row, err));
+    PH_TRY(open_row(config, &row, out_cipher, err));
+    if (*out_cipher == NULL) {
+        return PH_OK;
     }
-    return result;
+    ph_db_set_cipher(db, *out_cipher);
+    PH_TRY(upgrade != NULL && upgrade->origin.has_unbound_values
+               ? ph_upgrade_bind_values(db, upgrade->report, err)
+               : PH_OK);
+    return check_data_key(db, err);
 }
 
 int ph_app_encryption_check_row(const struct ph_config *config, const struct ph_key_row *row,

@@ -10,6 +10,7 @@
 #include "app/config/config.h"
 #include "db/encryption.h"
 #include "store/key/key_row.h"
+#include "upgrade/upgrade.h"
 
 #define PH_APP_KEY_SETTING "store.encryption_key_file"
 #define PH_APP_KEY_OPTION "--encryption-key"
@@ -18,9 +19,10 @@
 int ph_app_encryption_prepare(const struct ph_config *config, struct ph_db_key_row *out_row,
                               struct ph_error *err) PH_MUST_USE;
 
-/* Gives DB its cipher, which the caller frees after closing DB. *OUT_CIPHER is NULL if the store is not encrypted. */
-int ph_app_encryption_open(const struct ph_config *config, struct ph_db *db, struct ph_cipher **out_cipher,
-                           struct ph_error *err) PH_MUST_USE;
+/* Gives DB its cipher, which the caller frees after closing DB. *OUT_CIPHER is NULL if the store is not encrypted.
+ * UPGRADE may be NULL. If its origin has unbound values, they are converted first (upgrade/values.h). */
+int ph_app_encryption_open(const struct ph_config *config, struct ph_db *db, const struct ph_upgrade *upgrade,
+                           struct ph_cipher **out_cipher, struct ph_error *err) PH_MUST_USE;
 
 /* Checks that CONFIG would open a store with ROW. */
 int ph_app_encryption_check_row(const struct ph_config *config, const struct ph_key_row *row,

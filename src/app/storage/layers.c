@@ -51,7 +51,6 @@
 #include "queue/queue.h"
 #include "store/mailbox/counter.h"
 #include "task/check/history_last.h"
-#include "upgrade/values.h"
 
 char *ph_layers_path(const struct ph_config *config, const char *name)
 {
@@ -555,10 +554,7 @@ static int open_all(struct ph_layers *layers, struct ph_error *err)
         ph_uuid_gen_mark(&layers->ids);
     }
     if (result == PH_OK) {
-        result = ph_app_encryption_open(config, layers->db, &layers->cipher, err);
-    }
-    if (result == PH_OK && layers->upgrade != NULL && layers->upgrade->origin.has_unbound_values) {
-        result = ph_upgrade_bind_values(layers->db, layers->upgrade->report, err);
+        result = ph_app_encryption_open(config, layers->db, layers->upgrade, &layers->cipher, err);
     }
     if (result ==
         PH_OK) { /* before the segments are opened: those that this database lacks would be removed */

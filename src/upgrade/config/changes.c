@@ -173,6 +173,7 @@ const struct ph_changed_default ph_changed_defaults[] = {
     {4, .text = "`domain remove` revokes the roles and tokens that were made for the domain"},
     {4, .text = "a subdomain does not sign with the DKIM key of another customer"},
     {4, .text = "customers can add only a limited number of sender rules"},
+    {4, .text = "an invitation or reset link that 0.3.0 made no longer works; `user invite` makes a new one"},
     {4, .text = "a new reset link ends the earlier ones"},
     {4, .text = "a renamed user can log in with the old address"},
     {4, .text = "`apply` skips users and domains that a command has removed"},
