@@ -11,7 +11,7 @@ import re
 import uuid
 
 import keyspace_dump
-from records import Kind
+from record_kind import Kind
 from scenario import PASSWORD
 from support.process import until
 

@@ -36,7 +36,7 @@ def backlog(server):
 
 def record(server):
     """Starts SERVER, deletes mail, and kills it before it has made the vault copies. Returns the ids of the deleted messages."""
-    server.config |= VAULT
+    server.config = stores.merged(server.config, VAULT)
     stall(server)
     account = Account(server.start(), USER, PASSWORD)
     account.deliver(*(b"Subject: deleted\r\n\r\n%d\r\n" % number for number in range(COUNT)))
@@ -86,7 +86,7 @@ def check(server, session, deleted):
     server.kill9()  # a server that stops works on its backlog
 
     del server.config["cassandra"]["deletions_per_second"]
-    server.config |= VAULT
+    server.config = stores.merged(server.config, VAULT)
     server.write_config()
     server.start()
     await_end(server)

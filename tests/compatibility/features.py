@@ -12,9 +12,9 @@ import socket
 import tempfile
 
 from scenario import PASSWORD, message
+from stores import Site
 from support.account import Account
 from support.certificates import Authority
-from support.posthouse import Server
 from support.process import until
 from support.queue_admin import queued, wait_deferred
 from support.slapd import BASE, Slapd
@@ -57,7 +57,7 @@ def refusing_relay():
 @contextlib.contextmanager
 def accepting_relay():
     """Yields the account that receives the queued mail, on a server of its own."""
-    with Server() as relay:
+    with Site({}) as relay:
         relay.domain_add("example.net")
         relay.user_add(OUTSIDER, PASSWORD)
         yield Account(relay, OUTSIDER, PASSWORD)
@@ -100,6 +100,9 @@ def ask(server, *words):
 
 def read_listings(server):
     found = {command: ask(server, *command.split()) for command in LISTINGS}
+    # The account records add others.
+    found["dkim list"] = [row for row in found["dkim list"] if row["domain"] == "example.org"]
+    found[HELD_MAIL] = [row for row in found[HELD_MAIL] if row["sender"] == DAVE]
     return {
         command: sorted(([row[member] for member in LISTINGS[command].split()] for row in (rows if isinstance(rows, list) else [rows])),
                         key=str)
@@ -121,6 +124,8 @@ def populate(server):
     Account(server, DAVE, PASSWORD).deliver(ATTACHED)
     passwords = {name: server.cli("app-password", "create", DAVE, name).stdout.decode().strip() for name in ("phone", "revoked")}
     server.cli("app-password", "revoke", DAVE, "revoked")
+    for key in ask(server, "dkim", "list", "example.org"):
+        server.cli("dkim", "remove", "example.org", key["selector"], "--yes")
     keys = [ask(server, "dkim", "generate", "example.org", "--algorithm", algorithm) for algorithm in ("rsa", "ed25519")]
     submit(server, "held")
     wait_deferred(server)
@@ -137,12 +142,12 @@ def populate(server):
 
 def check_queue(server, recorded, outsider):
     """The queued messages are sent once each with their signatures, and the recorded keys sign a new one."""
-    server.cli("queue", "release", "--all")
+    server.cli("queue", "release", "--sender", DAVE)
     submit(server, "new")
 
     def is_sent():
-        server.cli("queue", "retry", "--all")
-        return not queued(server)
+        server.cli("queue", "retry", "--sender", DAVE, check=False)  # the last one may have left
+        return not queued(server, "--sender", DAVE)
 
     until(is_sent)
     received = outsider.fetch()

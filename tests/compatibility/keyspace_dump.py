@@ -2,8 +2,8 @@
 """Dumps a Cassandra keyspace to JSON and loads it under another name.
 
 A dump holds the schema and every live cell with its write time and remaining TTL. Write times matter: Posthouse resolves
-conflicts by them, and a new write must win over an old one. CQL cannot read tombstones or row markers, so a dump has no
-tombstones, and a loaded row gets a marker with the write time of its oldest cell.
+conflicts by them, and a new write must win over an old one. A loaded row gets a marker with the write time of its
+oldest cell. CQL cannot read tombstones, so tombstones.py adds them.
 Dumping needs Cassandra 5.0, which can read the write times of collection elements.
 """
 
@@ -90,7 +90,7 @@ def row_statements(name, table, row, started_us):
         else:
             writes[write_time, ttl][column] = value
     if not row["cells"]:
-        yield insert, [json.dumps(key), started_us, 0]
+        yield insert, [json.dumps(key), row.get("time", started_us), 0]
     for index, ((write_time, ttl), values) in enumerate(sorted(writes.items(), key=lambda write: write[0])):
         if index == 0:
             yield insert, [json.dumps({**key, **values}), write_time, ttl]
@@ -98,6 +98,17 @@ def row_statements(name, table, row, started_us):
             assignments = ", ".join(f'"{column}" = fromJson(%s)' for column in values)
             yield (f"UPDATE {name} USING TIMESTAMP %s AND TTL %s SET {assignments} WHERE {where}",
                    [write_time, ttl, *map(json.dumps, values.values()), *key_values])  # fmt: skip
+
+
+def tombstone_statement(name, tombstone):
+    where = " AND ".join(f'"{column}" {operator} fromJson(%s)' for column, operator, _ in tombstone["where"])
+    values = [json.dumps(value) for _, _, value in tombstone["where"]]
+    if "element" in tombstone:
+        column = tombstone["column"]
+        return (f'UPDATE {name} USING TIMESTAMP %s SET "{column}" = "{column}" - fromJson(%s) WHERE {where}',
+                [tombstone["time"], json.dumps([tombstone["element"]]), *values])  # fmt: skip
+    columns = ", ".join(f'"{column}"' for column in tombstone.get("columns", []))
+    return f"DELETE {columns} FROM {name} USING TIMESTAMP %s WHERE {where}", [tombstone["time"], *values]
 
 
 def load(session, keyspace, dumped):
@@ -108,3 +119,5 @@ def load(session, keyspace, dumped):
         for row in table["rows"]:
             for statement, parameters in row_statements(f"{keyspace}.{name}", table, row, dumped["started_us"]):
                 session.execute(statement, parameters)
+        for tombstone in table.get("tombstones", []):
+            session.execute(*tombstone_statement(f"{keyspace}.{name}", tombstone))

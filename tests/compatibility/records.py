@@ -1,114 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The account records of 0.2.0 and later: how record.py stores each kind, and how the tests check that it still has its effect.
-
-Each class has accounts of its own. `record` returns what its checks need. `check_soon` is for records that expire, and runs on a server
-whose clock is set to the end of the recording. `check_later` runs on a server whose clock is years ahead.
-A recording names the classes that it has, so adding a class needs no new recording of earlier releases.
-"""
+"""Account records: how record.py stores each kind, and how the tests check that it still has its effect (record_kind.py)."""
 
 import base64
-import contextlib
 import hashlib
 import json
-import shlex
 import smtplib
 import time
 
+import references
 import stores
+from record_kind import DOMAIN, STRANGER, Kind, addresses, assert_includes
 from scenario import PASSWORD, connect_jmap, message
 from support import digests, problems, push_service
-from support.account import Account
-from support.dns import NameServer
 from support.logins import DENIED, OK, with_password, with_token
 from support.process import until
 from support.self_service import Page, invitation_of
-from support.sign_in import Console, totp
-from support.site import subject_of
+from support.sign_in import Console
 
-DOMAIN = "staff.example"
-STRANGER = "zed@example.net"
 DEFAULT_MAILBOX = "Welcome"
 
 
 def settings(provider_issuer=None):
     return {
-        "auth": {"plaintext_networks": ["127.0.0.0/8"], "failures_before_delay": 10000, "failures": 10000, "failure_delay_ms": 0,
-                 "argon2_memory_kib": 64, "argon2_passes": 1},
+        "problems": {"mail_to": [], "mail_customers": False},
         "self_service": {"serve_page": True},
         "mailboxes": {"defaults": [DEFAULT_MAILBOX]},
     } | ({"oidc": {"issuer": provider_issuer, "audiences": ["mail"]}} if provider_issuer else {})  # fmt: skip
-
-
-def addresses(names):
-    return [f"{name}@{DOMAIN}" for name in names.split()]
-
-
-class Kind:
-    is_possible_with_james = True
-
-    def __init__(self, server, provider=None, is_from_keyspace=False):
-        """IS_FROM_KEYSPACE: the store is a keyspace's backup, restored into SQLite."""
-        self.server, self.provider, self.is_from_keyspace = server, provider, is_from_keyspace
-
-    def can_be_recorded(self):
-        return self.is_possible_with_james or not stores.is_shared_with_james(self.server)
-
-    def check_soon(self, recorded):
-        """Checks the records that expire, if the kind has any."""
-
-    def check_later(self, recorded):
-        """Checks the records that last, if the kind has any."""
-
-    def run(self, *lines, stdin=b""):
-        """Runs command lines, and returns the JSON answer of the last."""
-        for line in lines:
-            answer = self.server.cli("--json", *shlex.split(line), stdin=stdin, timeout=300).stdout
-        return json.loads(answer or "null")
-
-    def refusal(self, line, stdin=b""):
-        result = self.server.cli(*shlex.split(line), stdin=stdin, check=False)
-        assert result.returncode != 0, line
-        return result.stderr.decode()
-
-    def add(self, *users):
-        for user in users:
-            self.server.user_add(user, PASSWORD)
-
-    def account(self, user):
-        return Account(self.server, user, PASSWORD)
-
-    def login(self, user, password=PASSWORD):
-        """Logs in by POP3, which every profile has."""
-        return with_password(self.server, "pop3", user, password)
-
-    def subjects(self, user, mailbox="INBOX"):
-        ids = [row["id"] for row in self.run(f"message list {user} --mailbox {mailbox}")]
-        return sorted(subject_of(self.server.cli("message", "show", user, one, "--mailbox", mailbox).stdout) for one in ids)
-
-    def vault(self, user):
-        return sorted(row["subject"] for row in self.run(f"deleted list {user}"))
-
-    def delete_first(self, user):
-        with self.account(user).pop3() as pop3:
-            pop3.dele(1)
-
-    def outcomes(self, sender, recipient, options=""):
-        """Returns what the delivery pipeline would do with a message."""
-        rows = self.run(f"route test --from {sender} --to {recipient} {options}")
-        return sorted(" ".join(filter(None, [row["event"], row["user"] or row["recipient"], row["mailbox"]])) for row in rows)
-
-    def reply_to(self, sender, recipient, user=None):
-        """Returns the code of the first refusal of an envelope, or 250. USER submits it. No message is sent."""
-        address = self.server.address("submission" if user else "smtp")
-        with smtplib.SMTP(*address, local_hostname="client.example.net", timeout=60) as client:
-            client.ehlo()
-            if user:
-                client.login(user, PASSWORD)
-            code = client.mail(sender)[0]
-            return client.rcpt(recipient)[0] if code == 250 else code
-
-    def code(self, secret, steps_ahead=0):
-        return totp(secret, stores.clock_offset(self.server) // stores.TOTP_STEP_SECONDS + steps_ahead)
 
 
 class Holds(Kind):
@@ -138,7 +55,7 @@ class Holds(Kind):
         self.run("deleted purge --days 0 --yes")
         for user in held:
             assert self.vault(user) == ["deleted-after", "deleted-before"]
-            assert "legal hold" in self.refusal(f"user remove {user} --force")
+            assert "legal hold" in self.refusal(f"user remove {user} --force --yes")
         assert self.vault(self.RELEASED) == []
         self.run(f"deleted restore {self.HELD} " + " ".join(row["id"] for row in self.run(f"deleted list {self.HELD} before")))
         self.account(self.HELD).assert_holds(message("deleted-before"))
@@ -152,8 +69,8 @@ class Retention(Kind):
     def record(self):
         self.server.domain_add("retention.example")
         self.add(self.RULED, self.EXEMPT, self.PARTLY)
-        self.run("retention set retention.example 30", f"retention set {self.EXEMPT} never",
-                 f"retention set {self.PARTLY} 36500 --mailbox INBOX", f"mailbox create {self.PARTLY} Lists")  # fmt: skip
+        self.run("retention set retention.example 30 --yes", f"retention set {self.EXEMPT} never --yes",
+                 f"retention set {self.PARTLY} 36500 --mailbox INBOX --yes", f"mailbox create {self.PARTLY} Lists")  # fmt: skip
         for address in (self.RULED, self.EXEMPT, self.PARTLY):
             self.account(address).deliver(message("old"))
         self.run(f"sieve put {self.PARTLY} lists --activate", stdin=b'require "fileinto"; fileinto "Lists";')
@@ -307,7 +224,7 @@ class Access(Kind):
     def record(self):
         self.add(self.POP3_ONLY, self.ELSEWHERE, self.LEFT, self.SUCCEEDED, self.LOCKED)
         self.run(f"user set {self.POP3_ONLY} --protocols pop3", f"user set {self.ELSEWHERE} --networks 192.0.2.0/24",
-                 f"user leave {self.LEFT}", f"user leave {self.SUCCEEDED} --forward {self.POP3_ONLY}",
+                 f"user leave {self.LEFT} --yes", f"user leave {self.SUCCEEDED} --forward {self.POP3_ONLY} --yes",
                  f"user lockdown {self.LOCKED}")  # fmt: skip
 
     def check_later(self, _):
@@ -470,7 +387,7 @@ class PushSubscription(Kind):
 
     def can_be_recorded(self):
         """A server whose clock is set back does not accept the push service's new certificate."""
-        return not stores.clock_offset(self.server)
+        return not self.server.clock_offset
 
     def record(self):
         self.add(self.USER)
@@ -647,11 +564,8 @@ class Problems(Kind):
     ON_CALL = f"on-call@{DOMAIN}"
     PAUSED, RESUMED = "paused.example", "resumed.example"
 
-    @contextlib.contextmanager
     def mailing(self):
-        """Restarts the server with mail about problems. It then checks DNS records, so it gets a name server."""
-        with NameServer({}, port=0) as names, stores.configured(self.server, digests.settings(names.endpoint, mail_to=[self.ON_CALL])):
-            yield
+        return stores.configured(self.server, {"problems": {"check_seconds": 1, "mail_to": [self.ON_CALL]}})
 
     def mailed(self, destination):
         """Returns the headings under which the digests have named DESTINATION."""
@@ -692,21 +606,14 @@ class Problems(Kind):
         problems.assert_reported(self.server, "destination", self.PAUSED)
 
 
-KINDS = {kind.__name__: kind for kind in Kind.__subclasses__()}
+KINDS = {kind.__name__: kind for kind in (*(one for one in Kind.__subclasses__() if one not in references.KINDS), *references.KINDS)}
 
 
-def assert_includes(rows, recorded):
-    """Checks that a listing has the recorded rows. Other kinds add rows, and a later release may add members."""
-    assert recorded
-    for wanted in recorded:
-        assert any(wanted.items() <= row.items() for row in rows), (wanted, rows)
-
-
-def populate(server, present):
+def populate(server, present, is_finalized):
     """Adds the kinds that are not among those PRESENT to a running server. Returns what the checks need of all."""
     if not present:
         server.domain_add(DOMAIN)
-    missing = {name: kind(server) for name, kind in KINDS.items() if name not in present}
+    missing = {name: kind(server) for name, kind in KINDS.items() if name not in present and (is_finalized or kind not in (Holds, DomainGroup))}
     return present | {name: kind.record() for name, kind in missing.items() if kind.can_be_recorded()}
 
 

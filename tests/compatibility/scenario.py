@@ -74,7 +74,8 @@ def deliver_mail(server):
 def change_by_pop3_and_jmap(server):
     with Account(server, ALICE, PASSWORD).pop3() as pop3:
         pop3.dele(1)
-    for name in ("Archive", "Projects", "Projects.Übung", "Shared", "Empty", "Deleted mailbox"):
+    separator = server.config.get("mailboxes", {}).get("separator", ".")
+    for name in ("Archive", "Projects", f"Projects{separator}Übung", "Shared", "Empty", "Deleted mailbox"):
         server.cli("mailbox", "create", ALICE, name)
     server.cli("mailbox", "delete", ALICE, "Deleted mailbox", "--yes")
     with connect_jmap(server, ALICE) as jmap:

@@ -11,16 +11,21 @@ import tempfile
 import time
 
 import keyspace_dump
+import yaml
 from cassandra import ConsistencyLevel
 from support import preload
-from support.cassandra import PATIENCE, PATIENT_REQUEST_MS, Node
+from support.cassandra import PATIENCE, PATIENT_REQUEST_MS, Node, free_ports
 from support.cluster import open_session
+from support.dns import NameServer
 from support.mirror import Machine
-from support.posthouse import BINARY, Server
+from support.posthouse import BINARY, HOSTNAME
+from support.s3_stand_in import StandIn
 
 RELEASES = pathlib.Path(__file__).resolve().parent / "releases"
 DATACENTER = "dc1"
 TOTP_STEP_SECONDS = 30
+# Stands for the server's directory in a recorded configuration.
+SITE = "/site"
 # name: (cassandra.profile, cassandra.shared_with_james)
 KEYSPACES = {
     "deferred": ("deferred", False),
@@ -28,15 +33,16 @@ KEYSPACES = {
     "lwt-free": ("lwt-free", False),
     "lwt-james": ("lwt", True),
 }
-# Stores of the previous release that a release has upgraded and added to. name: their kind
-UPGRADED = {"sqlite-upgraded": "sqlite", "deferred-upgraded": "deferred", "lwt-free-finalized": "lwt-free"}
+# Stores of an earlier release that a release has upgraded and added to. name: their kind
+UPGRADED = {"sqlite-upgraded": "sqlite", "deferred-upgraded": "deferred", "lwt-free-finalized": "lwt-free", "lwt-unfinalized": "lwt"}
+WITH_S3 = {"lwt-free-s3": "lwt-free"}
 ENCRYPTED = {"sqlite-encrypted": "sqlite", "deferred-encrypted": "deferred"}
 # The stores that were recorded with a mirror.
 MIRRORED = ["sqlite", *ENCRYPTED]
 
 
 def base_kind(name):
-    return (UPGRADED | ENCRYPTED).get(name, name)
+    return (UPGRADED | ENCRYPTED | WITH_S3).get(name, name)
 
 
 def release_names():
@@ -61,6 +67,67 @@ def read_recording(recorded):
     return {"time": path.stat().st_mtime} | json.loads(path.read_text(encoding="utf-8"))
 
 
+def merged(*configurations):
+    """Later keys replace earlier ones, also within a section."""
+    result = {}
+    for configuration in configurations:
+        for name, value in configuration.items():
+            result[name] = result.get(name, {}) | value if isinstance(value, dict) else value
+    return result
+
+
+class Site(Machine):
+    """A stopped server whose file has only the keys given here, whatever the other tests use. It asks a name server of its own.
+
+    SETTINGS come after the file RECORDED, which a release ran with. Without one, it is a file that names no compatibility level."""
+
+    def __init__(self, settings, binary=BINARY, recorded=None):
+        super().__init__(binary=binary)
+        self.names = NameServer({}, port=0)
+        self.bucket = None
+        self.clock_offset = 0
+        [certificate] = self.config["tls"]["certificates"]
+        self.config = merged({
+            "hostname": HOSTNAME,
+            "data_dir": str(self.data_dir),
+            "tls": {"certificates": [certificate]},
+            "auth": {"plaintext_networks": ["127.0.0.0/8"], "failures_before_delay": 10000, "failures": 10000, "failure_delay_ms": 0,
+                     "argon2_memory_kib": 64, "argon2_passes": 1},
+        }, yaml.safe_load(self.localize(recorded)) if recorded and recorded.exists() else {}, {
+            "dns": {"resolvers": [self.names.endpoint], "dnssec": "off"},
+        }, settings)  # fmt: skip
+        if "listeners" not in self.config:
+            self.config["listeners"] = self.standard_listeners()
+            add_listeners(self, "none", "jmap", "admin", "pop3")
+            add_listeners(self, "implicit", "admin")
+        self.write_config()
+
+    def localize(self, path):
+        return path.read_text(encoding="utf-8").replace(SITE + "/", f"{self.directory}/")
+
+    def save(self, source, target):
+        target.write_text(source.read_text(encoding="utf-8").replace(f"{self.directory}/", SITE + "/"), encoding="utf-8")
+
+    @property
+    def identity_path(self):
+        return self.config_path.with_name(f"{self.config_path.name}.store-id")
+
+    def write_config(self):
+        self.config_path.write_text(yaml.safe_dump(self.config, sort_keys=False))
+
+    def use_bucket(self, objects):
+        self.bucket = StandIn(self.directory)
+        self.bucket.objects |= objects
+        self.config = merged(self.config, {"store": {"content": "s3"}, "s3": self.bucket.settings()})
+        self.write_config()
+
+    def remove(self):
+        self.names.__exit__()
+        if self.bucket:
+            self.bucket.close()
+        super().remove()
+
+
 def store_settings(recorded, key="first.key"):
     """Returns the settings of a SQLite store with the encryption of the store in the folder RECORDED.
 
@@ -72,11 +139,14 @@ def store_settings(recorded, key="first.key"):
 def new_server(recorded, cassandra, settings, binary=BINARY):
     """Returns a stopped server for a store like that in the folder RECORDED. A keyspace is only named."""
     kind = base_kind(recorded.name)
-    if kind == "sqlite":
-        return make_server(store_settings(recorded) | settings, binary)
-    engine = cassandra.settings(kind, cassandra.new_keyspace_name())
-    engine["store"] |= {key: value for key, value in store_settings(recorded)["store"].items() if key != "segment_bytes"}
-    return make_server(engine | settings, binary)
+    engine = store_settings(recorded)
+    if kind != "sqlite":
+        del engine["store"]["segment_bytes"]
+        engine = merged(cassandra.settings(kind, cassandra.new_keyspace_name()), engine)
+    server = Site(merged(engine, settings), binary, recorded / "posthouse.yaml")
+    if recorded.name in WITH_S3:
+        server.use_bucket({path.name: path.read_bytes() for path in recorded.glob("bucket/*")})
+    return server
 
 
 def server_on_copy(recorded, cassandra, settings, binary=BINARY):
@@ -84,15 +154,10 @@ def server_on_copy(recorded, cassandra, settings, binary=BINARY):
     server = new_server(recorded, cassandra, settings, binary)
     if "cassandra" in server.config:
         keyspace_dump.load(cassandra.session, server.config["cassandra"]["keyspace"], json.loads((recorded / "keyspace.json").read_text()))
-    else:
+    if (recorded / "data").exists():
         shutil.copytree(recorded / "data", server.data_dir, dirs_exist_ok=True)
-    return server
-
-
-def make_server(settings, binary=BINARY):
-    """Returns a stopped server with a plaintext listener for each protocol that its store supports."""
-    server = Server(settings, binary=binary)
-    add_listeners(server, "none", "jmap", "admin", "pop3")
+    if (recorded / "store-id").exists():
+        server.identity_path.write_text(server.localize(recorded / "store-id"))
     return server
 
 
@@ -105,7 +170,7 @@ def add_listeners(server, tls, *protocols):
 def configured(server, settings):
     """Restarts a running SERVER with these sections of the configuration, and again without them after the block."""
     before = server.config
-    server.config = before | settings
+    server.config = merged(before, settings)
     server.write_config()
     server.restart()
     yield
@@ -114,11 +179,9 @@ def configured(server, settings):
     server.restart()
 
 
-def make_mirror(primary, token, settings, binary=BINARY):
-    """Returns a stopped mirror of a running server that has an admin listener with TLS."""
-    mirror = Machine({"vault": {"days": 0}} | settings)
-    mirror.binary = binary
-    add_listeners(mirror, "none", "admin", "pop3")
+def make_mirror(primary, token, settings, binary=BINARY, recorded=None):
+    """Returns a stopped mirror of a running server."""
+    mirror = Site(settings, binary, recorded)
     mirror.point_at(primary.port("admin", "implicit"))
     mirror.token_path.write_text(token)
     return mirror
@@ -134,12 +197,8 @@ def reset_clock(server):
     server.clock_offset, server.prefix = 0, []
 
 
-def clock_offset(server):
-    return getattr(server, "clock_offset", 0)
-
-
 def time_of(server):
-    return int(time.time()) + clock_offset(server)
+    return int(time.time()) + server.clock_offset
 
 
 def has_imap(server):
@@ -158,7 +217,8 @@ def is_encrypted(server):
 class Cassandra:
     """A connection to one node, and the keyspaces created through it."""
 
-    def __init__(self, address, port, session):
+    def __init__(self, address, port, session, node):
+        self.node = node
         self.contact_point = f"{address}:{port}"
         self.session = session
         self.keyspaces = []
@@ -177,19 +237,21 @@ class Cassandra:
 
 
 @contextlib.contextmanager
-def connect_cassandra():
+def connect_cassandra(needs_nodetool=False):
     """Connects to the node in POSTHOUSE_TEST_CASSANDRA, or starts a temporary one."""
-    place = os.environ.get("POSTHOUSE_TEST_CASSANDRA")
+    place = None if needs_nodetool else os.environ.get("POSTHOUSE_TEST_CASSANDRA")
+    node = None
     with contextlib.ExitStack() as stack:
         if place:
             address, port = place.rsplit(":", 1)
         else:
-            node = Node(stack.enter_context(tempfile.TemporaryDirectory(prefix="posthouse-cassandra-")), heap_mib=1024, patience=PATIENCE)
+            directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="posthouse-cassandra-"))
+            node = Node(directory, heap_mib=1024, patience=PATIENCE, jmx_port=free_ports(1)[0] if needs_nodetool else None)
             stack.callback(node.kill)
             node.start()
             address, port = node.address, node.port
         session = stack.enter_context(open_session([address], int(port), DATACENTER, level=ConsistencyLevel.ONE, timeout=120))
-        cassandra = Cassandra(address, port, session)
+        cassandra = Cassandra(address, port, session, node)
         try:
             yield cassandra
         finally:

@@ -37,7 +37,7 @@ def expire(server):
 @pytest.mark.parametrize("level", [3, 4])
 def test_a_rule_for_a_special_use_deletes_only_what_it_did_before(level, tmp_path):
     settings = {"compatibility_level": level, "mailboxes": {"separator": "."}}
-    with contextlib.closing(stores.make_server(settings, release_binary("0.4.0"))) as server:
+    with contextlib.closing(stores.Site(settings, release_binary("0.4.0"))) as server:
         server.start().domain_add("example.org")
         server.user_add(ALICE, PASSWORD)
         with imap_of(server, ALICE) as imap:
@@ -66,7 +66,7 @@ def test_private_metadata_follows_a_rename_although_another_value_is_damaged(tmp
     renamed = "robert@example.org"
     inbox = b'"Other Users.alice@example_org.INBOX"'
     settings = {"store": {"encryption_key_file": str(tmp_path / "key")}, "mailboxes": {"separator": "."}}
-    with contextlib.closing(stores.make_server(settings)) as server:
+    with contextlib.closing(stores.Site(settings)) as server:
         server.cli("key", "generate", tmp_path / "key")
         server.start().domain_add("example.org")
         for user in (ALICE, BOB):

@@ -31,8 +31,8 @@ from support.store_migration import (
 class Machine(Server):
     """Its configuration is the same in every role."""
 
-    def __init__(self, settings=None):
-        super().__init__({**SETTINGS, **(settings or {})})
+    def __init__(self, settings=None, **options):
+        super().__init__({**SETTINGS, **(settings or {})}, **options)
         [self.admin_port] = free_ports(1)
         self.token_path = self.directory / "mirror.token"
         self.config["listeners"] += [

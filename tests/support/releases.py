@@ -14,6 +14,7 @@ HISTORY = {
     "c0b48e1": ("c0b48e1", "0.1.0"),
     "0.2.0": ("91730eb5", "0.2.0"),
     "0.3.0": ("95d5ebdf", "0.3.0"),
+    "0.4.0": ("b15861cb", "0.4.0"),
 }
 RELEASES = tuple(HISTORY)
 FIRST, SECOND, THIRD, FOURTH = RELEASES[:4]
