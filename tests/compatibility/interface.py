@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lists the public names of a binary. Each function returns sorted strings, one for each fact that a script may rely on.
+"""Lists public names: those that a release's manual shows, and those that a binary has.
 
-Log events come from the sources, because no run triggers all of them. They are found by the calls that log them, in any file
-under src. Everything else comes from the binary.
+A name is a string such as "command user add --yes", "key smtp postmaster", "route /users GET", "metric posthouse_up" or "event ready".
 """
 
+import collections
 import http.client
 import json
 import re
+import textwrap
 
 from support.command_help import listed_commands
-from support.metrics import metrics_of
+from support.releases import release_file
 
 # Routes that the OpenAPI document does not describe: (listener, method, path).
 OTHER_ROUTES = [
@@ -19,57 +20,11 @@ OTHER_ROUTES = [
     ("jmap", "POST", "/jmap/upload/account/"), ("jmap", "GET", "/jmap/download/account/blob/name"),
     ("jmap", "GET", "/jmap/events"), ("jmap", "GET", "/jmap/ws"),
 ]  # fmt: skip
+LISTS = {
+    "milters": [{"address": "unix:/nonexistent/milter.sock"}],
+    "outbound": {"mode": "direct", "routes": [{"relay_host": "relay.example"}], "tls_policies": [{"domain": "example.net", "policy": "may"}]},
+}
 C_STRING = r'"(?:[^"\\]|\\.)*"'
-
-
-def command_names(server):
-    return sorted(listed_commands(server.cli("--help").stdout.decode()))
-
-
-def flags(server):
-    """Lists "COMMAND FLAG", followed by "=" if the flag takes a value."""
-    found = []
-    for command in command_names(server):
-        options = server.cli(*command.split(), "--help").stdout.decode().split("\nOptions:\n")[1].split("\n\n")[0]
-        for names, value in re.findall(r"(?m)^ {2,6}((?:--?[\w-]+, )*--[\w-]+)( [A-Z][A-Z_=]+\b)?", options):
-            found += [f"{command} {name}{'=' if value else ''}" for name in names.split(", ")]
-    return sorted(found)
-
-
-def settings_of(server, *words):
-    return json.loads(server.cli("--json", *words, "check-config").stdout)
-
-
-def configuration_keys(server):
-    return sorted({re.sub(r"\.\d+\.", ".0.", key) for key in settings_of(server)})
-
-
-def configuration_defaults(server, **more):
-    """Lists "KEY=VALUE" for a file that sets only the required keys and MORE. By default it has compatibility level 0."""
-    path = server.directory / "minimal.yaml"
-    listener = {"protocol": "smtp", "address": "127.0.0.1:0"}
-    path.write_text(json.dumps({"hostname": "mx.example.org", "listeners": [listener], "tls": server.config["tls"], **more}))
-    settings = settings_of(server, "--config", path)
-    return sorted(f"{key}={value}" for key, value in settings.items() if not key.startswith("tls.certificates."))
-
-
-def level_defaults(server):
-    """Lists "LEVEL KEY=VALUE" for each compatibility level above 0, with the defaults of a milter."""
-    refusal = server.cli("--set", "compatibility_level=999", "check-config", check=False).stderr.decode()
-    newest = int(re.search(r"\b0 to (\d+)", refusal)[1])
-    milters = [{"address": "unix:/nonexistent/milter.sock"}]
-    return sorted(f"{level} {default}" for level in range(1, newest + 1)
-                  for default in configuration_defaults(server, compatibility_level=level, milters=milters))  # fmt: skip
-
-
-def configuration_choices(server):
-    """Lists "KEY=CHOICE", as the error for an invalid value names them."""
-    overrides = [word for key in configuration_keys(server) for word in ("--set", f"{key}={{}}")]
-    problems = ""
-    for start in range(0, len(overrides), 64):
-        problems += server.cli(*overrides[start:start + 64], "check-config", check=False).stderr.decode()
-    return sorted(f"{key}={choice}" for key, choices in re.findall(r"(\S+): expected one of (\S+(?:, \S+)*), found", problems)
-                  for choice in choices.split(", "))  # fmt: skip
 
 
 def request(server, listener, method, path, token=None):
@@ -84,53 +39,63 @@ def request(server, listener, method, path, token=None):
 
 
 def routes(server):
-    """Lists "LISTENER METHOD PATH", and the same with "?NAME" for each query parameter."""
-    found = [" ".join(route) for route in OTHER_ROUTES if request(server, *route)[0] not in (404, 405)]
+    """Lists each method and query parameter. The manual refers to the OpenAPI document for those of the admin API."""
+    found = {f"route {listener}:{path} {method}" for listener, method, path in OTHER_ROUTES
+             if request(server, listener, method, path)[0] not in (404, 405)}  # fmt: skip
     for path, operations in json.loads(request(server, "admin", "GET", "/openapi.json")[1])["paths"].items():
         for method, operation in operations.items():
-            route = f"admin {method.upper()} {re.sub(r'{[^}]*}', '{}', path)}"
-            found += [route, *(f"{route}?{one['name']}" for one in operation.get("parameters", []) if one["in"] == "query")]
-    return sorted(found)
+            queries = [f"?{one['name']}" for one in operation.get("parameters", []) if one["in"] == "query"]
+            found |= {f"route admin:{re.sub(r'{[^}]*}', '{}', path)} {method.upper()}{query}" for query in ("", *queries)}
+    return found
 
 
-def schema_members(schema, path):
-    for name, member in schema.get("properties", {}).items():
-        yield f"{path}.{name}"
-        yield from schema_members(member, f"{path}.{name}")
-    if "items" in schema:
-        yield from schema_members(schema["items"], f"{path}[]")
+def options(command, spellings):
+    """SPELLINGS are texts such as "-y, --yes"."""
+    return {f"command {command} {name}" for names in ("--help", *spellings) for name in names.split(", ")}
 
 
-def api_members(server):
-    """Lists "METHOD PATH STATUS $.MEMBER" for each JSON member in the OpenAPI document. The status of a request body is "request"."""
-    document = json.loads(request(server, "admin", "GET", "/openapi.json")[1])
-    found = []
-    for path, operations in document["paths"].items():
-        for method, operation in operations.items():
-            for status, body in {"request": operation.get("requestBody", {}), **operation["responses"]}.items():
-                schema = body.get("content", {}).get("application/json", {}).get("schema", {})
-                if "$ref" in schema:
-                    schema = document["components"]["schemas"][schema["$ref"].rpartition("/")[2]]
-                route = "error" if status[0] in "45d" else f"{method.upper()} {re.sub(r'{[^}]*}', '{}', path)} {status}"
-                found += schema_members(schema, f"{route} $")
-    return sorted(set(found))
+def of_manual(release, server):
+    """SERVER runs the release."""
+
+    def sections(page, marker):
+        text = release_file(release, f"docs/reference/{page}.md").decode()
+        return re.findall(rf"(?ms)^{marker} ([^\n]+)\n(.*?)(?=^##|\Z)", text)
+
+    def first_cells(text):
+        return re.findall(r"(?m)^\| (`.*?`) \|", text)
+
+    found = routes(server)
+    for command, text in sections("cli", "###"):
+        found |= options(command, [", ".join(re.findall(r"`(-[\w-]+)", cell)) for cell in first_cells(text) if cell.startswith("`-")])
+    for title, text in sections("configuration", "##"):
+        if "| key | value | default |" in text:
+            section = title if title.islower() else "."
+            found |= {f"key {section} {cell.strip('`')}" for cell in first_cells(text)}
+    for _, text in sections("metrics", "##"):
+        found |= {f"metric {name}" for name in re.findall(r"(?m)^\| `(\w+)` \| (?:counter|gauge|histogram) ", text)}
+    for _, text in sections("log-events", "##"):
+        if "| event | level |" in text:
+            found |= {f"event {name}" for cell in first_cells(text) for name in re.findall(r"`([a-z0-9-]+)`", cell)}
+    return found
 
 
-def metrics(server, source):
-    """Lists the type, labels and label values of each metric, and the metrics that an idle server exports.
+def commands(server):
+    found = set()
+    for command in listed_commands(server.cli("--help").stdout.decode()):
+        text = server.cli(*command.split(), "--help").stdout.decode().split("\nOptions:\n")[1].split("\n\n")[0]
+        found |= options(command, re.findall(r"(?m)^ {2,6}((?:--?[\w-]+, )*--[\w-]+)", text))
+    return found
 
-    Many metrics appear only after their first event, so they are read from docs/reference/metrics.md, which is generated from the
-    metrics table. Each name must also be in the binary.
-    """
-    found = [f"{name} exported" for name in metrics_of(server).types]
-    binary = server.binary.read_bytes()
-    table = (source / "docs/reference/metrics.md").read_text(encoding="utf-8")
-    for name, kind, labels in re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram) \|([^|]*)\|", table):
-        if name.encode() + b"\0" in binary:
-            found.append(f"{name} {kind}")
-            for label, values in re.findall(r"`(\w+)`(?: \(([^)]*)\))?", labels):
-                found += [f"{name} {{{label}}}", *(f"{name} {{{label}={value}}}" for value in values.split(", ") if value)]
-    return sorted(found)
+
+def keys(server):
+    """Each list of sections gets an item, because `check-config` prints only the keys of items."""
+    path = server.directory / "lists.yaml"
+    path.write_text(json.dumps(server.config | LISTS))
+    found = set()
+    for key in json.loads(server.cli("--json", "--config", path, "check-config").stdout):
+        parts = re.sub(r"\.\d+\.", "[].", key).split(".")
+        found |= {f"key {'.'.join(parts[:end]) or '.'} {parts[end].removesuffix('[]')}" for end in range(len(parts))}
+    return found
 
 
 def call_arguments(code, start):
@@ -162,17 +127,21 @@ def log_events(source):
     return sorted({name for expression in expressions for name in re.findall(r'"([a-z0-9-]+)"', expression)})
 
 
-def describe(server, source):
-    """SERVER is running; SOURCE is the tree that its binary was built from."""
-    return {
-        "commands": command_names(server),
-        "flags": flags(server),
-        "configuration_keys": configuration_keys(server),
-        "configuration_defaults": configuration_defaults(server),
-        "configuration_choices": configuration_choices(server),
-        "level_defaults": level_defaults(server),
-        "routes": routes(server),
-        "api_members": api_members(server),
-        "metrics": metrics(server, source),
-        "log_events": log_events(source),
-    }
+def of_binary(server, source):
+    """SERVER is running, and was built from the tree SOURCE. No run causes all metrics and log events, so they are searched for."""
+    metrics = {f"metric {name.decode()}" for name in re.findall(rb"\b(?:posthouse|process)_\w+(?=\0)", server.binary.read_bytes())}
+    return commands(server) | keys(server) | routes(server) | metrics | {f"event {name}" for name in log_events(source)}
+
+
+def format_names(names):
+    """Names that differ only in their last word share lines: "GROUP: WORD WORD"."""
+    groups = collections.defaultdict(list)
+    for name in sorted(names):
+        group, word = name.rsplit(" ", 1)
+        groups[group].append(word)
+    return "".join(f"{group}: {line}\n" for group, words in groups.items()
+                   for line in textwrap.wrap(" ".join(words), 130, break_on_hyphens=False, break_long_words=False))  # fmt: skip
+
+
+def parse_names(text):
+    return {f"{group} {word}" for group, words in (line.split(": ") for line in text.splitlines()) for word in words.split()}

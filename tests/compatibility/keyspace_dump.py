@@ -12,6 +12,7 @@ import json
 
 KEYSPACE = "@KEYSPACE@"
 TTL_SECONDS_MAX = 86400  # Cassandra refuses an expiry after January 2038, and audit records have a TTL of ten years
+PRESENCE_SECONDS = 120  # for this long, the rows of a killed process say that it has the keyspace open
 
 
 def is_multi_cell(cql_type):
@@ -112,12 +113,15 @@ def tombstone_statement(name, tombstone):
 
 
 def load(session, keyspace, dumped):
-    """Creates KEYSPACE from a dump. Each TTL restarts from the value that it had in the dump, but is at most a day."""
+    """Creates KEYSPACE from a dump, as it is when its processes have ended. Each TTL restarts from its value in the dump, up to a day."""
     for statement in dumped["schema"]:
         session.execute(statement.replace(KEYSPACE, keyspace))
     for name, table in dumped["tables"].items():
         for row in table["rows"]:
-            for statement, parameters in row_statements(f"{keyspace}.{name}", table, row, dumped["started_us"]):
+            cells = [cell for cell in row["cells"] if not 0 < cell[3] <= PRESENCE_SECONDS]
+            if row["cells"] and not cells:
+                continue
+            for statement, parameters in row_statements(f"{keyspace}.{name}", table, row | {"cells": cells}, dumped["started_us"]):
                 session.execute(statement, parameters)
         for tombstone in table.get("tombstones", []):
             session.execute(*tombstone_statement(f"{keyspace}.{name}", tombstone))

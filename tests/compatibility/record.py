@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Records the stores of a release, and the file that its `init` writes, in tests/compatibility/releases/NAME.
+"""Records the stores of a release, the file that its `init` writes and the names in its manual, in tests/compatibility/releases/NAME.
 
     tests/compatibility/record.py NAME
 
@@ -22,6 +22,7 @@ sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 import change_feed
 import deletion
 import features
+import interface
 import keyspace_dump
 import records
 import scenario
@@ -202,6 +203,8 @@ def main() -> None:
         initial = run_init(binary)
         record_stores(binary, initial, previous, old, new)
         write_release(initial, new, target)
+    with Site({}, binary) as server:
+        (target / "names.txt").write_text(interface.format_names(interface.of_manual(name, server)), encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -22,7 +22,6 @@ DEFAULT_MAILBOX = "Welcome"
 
 def settings(provider_issuer=None):
     return {
-        "problems": {"mail_to": [], "mail_customers": False},
         "self_service": {"serve_page": True},
         "mailboxes": {"defaults": [DEFAULT_MAILBOX]},
     } | ({"oidc": {"issuer": provider_issuer, "audiences": ["mail"]}} if provider_issuer else {})  # fmt: skip

@@ -52,7 +52,7 @@ def add_accounts(server):
     server.alias_add("postmaster@example.com", ALICE)
     server.alias_add("team@example.org", ALICE, "group")
     server.alias_add("team@example.org", BOB, "group")
-    server.cli("quota", "set", ALICE, "--messages", 1000, "--octets", "100M")
+    server.cli("quota", "set", ALICE, "--messages", 1000, "--bytes", "100M")
     server.cli("vacation", "set", BOB, "--subject", "On leave", stdin=b"Back on Monday.\n")
     options = {"admin": ["--scope", "read"], "revoked": ["--scope", "read"], "alice": ["--user", ALICE]}
     tokens = {name: server.cli("token", "create", name, "--days", 0, *words).stdout.decode().strip() for name, words in options.items()}

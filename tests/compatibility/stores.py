@@ -95,6 +95,7 @@ class Site(Machine):
                      "argon2_memory_kib": 64, "argon2_passes": 1},
         }, yaml.safe_load(self.localize(recorded)) if recorded and recorded.exists() else {}, {
             "dns": {"resolvers": [self.names.endpoint], "dnssec": "off"},
+            "problems": {"mail_to": [], "mail_customers": False},  # the tests compare whole mailboxes
         }, settings)  # fmt: skip
         if "listeners" not in self.config:
             self.config["listeners"] = self.standard_listeners()

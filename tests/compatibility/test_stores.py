@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Stores written by a release open with all their data, and keep working."""
+"""`schema upgrade` converts what each release wrote. Clients then see all their data, and the site keeps working."""
 
 import contextlib
 import fnmatch
@@ -19,6 +19,7 @@ import pytest
 import records
 import snapshot
 import stores
+import yaml
 from interface import request
 from scenario import (
     ALICE,
@@ -33,9 +34,9 @@ from scenario import (
 from support.account import Account
 from support.identity_provider import MockProvider
 from support.imap import Client
-from support.mirror import Machine
 from support.process import until
-
+from support.releases import RELEASES, release_binary
+from upgrading import assert_refused, changed_parts, check_upgrade, read_site, read_sqlite, upgrade
 
 PATHS = [f"{release}/{path}" for release in stores.release_names() for path in stores.recorded_paths(release)]
 BACKUPS = [path for path in PATHS if path.endswith("/backup")]
@@ -45,13 +46,6 @@ MIRRORED = [path.removesuffix("/mirror") for path in PATHS if path.endswith("/mi
 SCHEMAS = {
     "65c5c32/sqlite": 5, "c0b48e1/sqlite-upgraded": 6, "c0b48e1/sqlite": 7, "0.2.0/sqlite-encrypted": 8, "0.2.0/sqlite": 9,
     "0.3.0/sqlite": 10, "0.3.0/sqlite-encrypted": 11,
-}  # fmt: skip
-# The schemas of the older and the newer generation of each backup that has account records.
-GENERATIONS = {
-    "0.2.0/sqlite/backup": (7, 9), "0.2.0/sqlite-upgraded/backup": (7, 9),
-    "0.2.0/sqlite-encrypted/backup": (8, 8), "0.2.0/deferred-encrypted/backup": (8, 8),
-    "0.3.0/sqlite/backup": (7, 10), "0.3.0/sqlite-upgraded/backup": (9, 10),
-    "0.3.0/sqlite-encrypted/backup": (11, 11), "0.3.0/deferred-encrypted/backup": (11, 11),
 }  # fmt: skip
 YEARS_LATER_SECONDS = 3 * 365 * 86400
 
@@ -80,18 +74,6 @@ def unpacked(tmp_path_factory):
 def cassandra():
     with stores.connect_cassandra() as connection:
         yield connection
-
-
-def start_on_keyspace(server):
-    """Starts the new version as an administrator does: with `schema upgrade` only if the server asks for it."""
-    try:
-        server.start()
-    except AssertionError:
-        if server.process.poll() is None or "schema upgrade" not in server.log_text():
-            raise
-        server.process = None
-        server.cli("schema", "upgrade", timeout=300)
-        server.start()
 
 
 @pytest.fixture
@@ -133,27 +115,37 @@ def settings(request, recording):
 
 
 @pytest.fixture
-def upgraded(request, store, recorded, recording, kind, settings):
-    """The current binary, running on a copy of a recorded store. If that has records that expire, the clock is set back."""
+def keyspace_at(request, kind):
+    """The connection to Cassandra, or None for SQLite."""
+    return request.getfixturevalue("cassandra") if kind in stores.KEYSPACES else None
+
+
+@pytest.fixture
+def old_site(store, recorded, recording, keyspace_at, settings):
+    """A stopped server on a copy of a recorded store, or without a store for a backup. For records that expire, its clock is set back."""
     if store.endswith("/backup"):
-        server = stores.make_server(stores.store_settings(recorded) | settings)
+        server = stores.Site(stores.merged(stores.store_settings(recorded), settings))
     else:
-        server = stores.server_on_copy(recorded, request.getfixturevalue("cassandra") if kind in stores.KEYSPACES else None, settings)
+        server = stores.server_on_copy(recorded, keyspace_at, settings)
     with contextlib.closing(server):
         if "records" in recording:
             stores.set_clock(server, recording["time"])
-        if "deletion" in recording and kind in stores.KEYSPACES:
-            deletion.stall(server)
-        if store.endswith("/backup"):
-            server.cli("backup", "--verify", recorded / "backup")
-            server.cli("restore", recorded / "backup")
-        if kind in stores.KEYSPACES:
-            start_on_keyspace(server)
-        else:
-            server.start()  # a SQLite store needs no step
         yield server
-    if kind in stores.KEYSPACES:  # each table makes the next one slower to create
-        request.getfixturevalue("cassandra").session.execute(f"DROP KEYSPACE {server.config['cassandra']['keyspace']}")
+    if keyspace_at:  # each table makes the next one slower to create
+        keyspace_at.session.execute(f"DROP KEYSPACE {server.config['cassandra']['keyspace']}")
+
+
+@pytest.fixture
+def upgraded(store, old_site, recorded, recording, keyspace_at):
+    """The current binary, running on what it has made of a recorded store or backup."""
+    if store.endswith("/backup"):
+        old_site.cli("backup", "--verify", recorded / "backup")
+        old_site.cli("restore", recorded / "backup", timeout=300)
+    else:
+        check_upgrade(old_site, keyspace_at)
+    if "deletion" in recording and keyspace_at:
+        deletion.stall(old_site)
+    return old_site.start()
 
 
 def assert_unchanged(server, expected):
@@ -239,17 +231,6 @@ def check_changes_to_old_rows(server, expected):
     assert can_log_in(server, CAROL, "set-after-the-upgrade") and not can_log_in(server, CAROL, PASSWORD)
 
 
-def check_online_upgrade(server, expected):
-    """Upgrades and finalizes the keyspace while the server runs. It then relies on tables that the release did not write."""
-    server.cli("schema", "upgrade", timeout=300)
-    server.cli("schema", "finalize", timeout=300)
-    deadline = time.monotonic() + 120
-    while not server.events("schema-finalized"):
-        assert time.monotonic() < deadline, server.log_tail()
-        time.sleep(0.1)
-    assert_unchanged(server, expected)
-
-
 def check_records_years_later(server, recorded, provider):
     server.stop()
     stores.set_clock(server, time.time() + YEARS_LATER_SECONDS)
@@ -257,61 +238,52 @@ def check_records_years_later(server, recorded, provider):
     records.check_later(server, recorded, provider)
 
 
-@for_stores(STORES, unmarked="*/sqlite 0.3.0/lwt-free", extended="65c5c32/* c0b48e1/* 0.2.0/deferred-encrypted")
-def test_a_released_store_is_complete_and_accepts_changes(request, store, upgraded, recorded, recording, kind):
+@for_stores(STORES, unmarked="65c5c32/sqlite c0b48e1/sqlite 0.4.0/sqlite 0.4.0/lwt-free-s3",
+            extended="65c5c32/sqlite/* 65c5c32/deferred 65c5c32/lwt-james c0b48e1/sqlite* 0.2.0/sqlite-encrypted 0.3.0/sqlite "
+                     "0.4.0/sqlite/* 0.4.0/deferred-encrypted")  # fmt: skip
+def test_a_released_store_is_complete_and_accepts_changes(request, upgraded, recorded, recording, kind, keyspace_at):
     expected = recording["snapshot"]
-    if kind in stores.KEYSPACES:
-        session = request.getfixturevalue("cassandra").session
-        if "deletion" in recording:
-            deletion.check(upgraded, session, recording["deletion"])
-        if "feed" in recording:
-            change_feed.check(upgraded, session, recording["feed"])
+    if keyspace_at and "deletion" in recording:
+        deletion.check(upgraded, keyspace_at.session, recording["deletion"])
+    if keyspace_at and "feed" in recording:
+        change_feed.check(upgraded, keyspace_at.session, recording["feed"])
     assert_unchanged(upgraded, expected)
     is_from_keyspace = kind != stores.base_kind(recorded.name)
     records.check_soon(upgraded, recording.get("records", {}), is_from_keyspace)
 
-    if store in ("65c5c32/deferred", "c0b48e1/deferred-upgraded"):
-        check_online_upgrade(upgraded, expected)
-
-    # An optional schema upgrade and a restart change nothing either.
     upgraded.stop()
     stores.reset_clock(upgraded)
-    upgraded.cli("schema", "upgrade", timeout=300)
-    upgraded.cli("schema", "check")
     assert_unchanged(upgraded.start(), expected)
 
     check_credentials(upgraded, recording["tokens"])
     check_unread_mail(upgraded)
     if "features" in recording:
         features.check(upgraded, recording["features"], request.getfixturevalue("outsider"), can_log_in, is_from_keyspace)
-    if kind not in stores.KEYSPACES:
+    if not keyspace_at:
         upgraded.cli("check", "--full")
-        assert json.loads(upgraded.cli("--json", "queue", "list").stdout) == []
+        assert [row for row in features.ask(upgraded, "queue", "list") if row["state"] != "held"] == []
     check_delivery(upgraded, expected)
     check_changes_to_old_rows(upgraded, expected)
     if "records" in recording:
         check_records_years_later(upgraded, recording["records"], request.getfixturevalue("provider"))
 
 
-@for_stores(MIRRORED, unmarked="0.3.0/sqlite-encrypted", extended="0.2.0/sqlite-encrypted")
-def test_a_released_mirror_continues_its_copy_and_is_promoted(request, recorded, recording, kind, settings, outsider, provider):
+@for_stores(MIRRORED, unmarked="0.4.0/sqlite-encrypted", extended="0.2.0/sqlite-encrypted")
+def test_a_released_mirror_continues_its_copy_and_is_promoted(recorded, recording, keyspace_at, settings, outsider, provider):
     """The recorded mirror lacks only Carol's mail, and the vault copies of a keyspace's unfinished deletion."""
     deleted = recording.get("deletion", [])
     with contextlib.ExitStack() as stack:
-        waiting = settings | features.settings(stack.enter_context(features.refusing_relay())) | (deletion.VAULT if deleted else {})
-        cassandra = request.getfixturevalue("cassandra") if kind in stores.KEYSPACES else None
-        primary = stack.enter_context(contextlib.closing(stores.server_on_copy(recorded, cassandra, waiting)))
+        waiting = stores.merged(settings, features.settings(stack.enter_context(features.refusing_relay())), deletion.VAULT if deleted else {})
+        primary = stack.enter_context(contextlib.closing(stores.server_on_copy(recorded, keyspace_at, waiting)))
         stores.set_clock(primary, recording["time"])  # its queued mail must not expire
-        stores.add_listeners(primary, "implicit", "admin")
-        if cassandra:
-            start_on_keyspace(primary)
-        else:
-            primary.start()
+        upgrade(primary).start()
         if deleted:
             deletion.await_end(primary)
-        mirror = stores.make_mirror(primary, recording["tokens"]["mirror"], stores.store_settings(recorded) | settings)
+        mirror = stores.make_mirror(primary, recording["tokens"]["mirror"], stores.merged(stores.store_settings(recorded), settings),
+                                    recorded=recorded / "mirror.yaml")  # fmt: skip
         stack.callback(mirror.close)
         shutil.copytree(recorded / "mirror", mirror.data_dir, dirs_exist_ok=True)
+        check_upgrade(mirror, command="mirror")
         mirror.run("mirror")
         mirror.catch_up()
         first = until(lambda: mirror.events("mirror-pass"))[0]
@@ -335,31 +307,35 @@ def test_a_released_mirror_continues_its_copy_and_is_promoted(request, recorded,
 
 @pytest.mark.parametrize("generation", [0, 1], ids=["older", "newer"])
 @for_stores([path for path in BACKUPS if not path.startswith(("65c5c32/", "c0b48e1/"))],
-            unmarked="0.3.0/sqlite/*", extended="0.2.0/sqlite/* */*-encrypted/*")  # fmt: skip
-def test_each_generation_of_a_released_backup_is_restored(store, recorded, recording, generation):
-    """The older one was made before the release added its account records. It has holds only if an earlier release had placed them."""
-    with contextlib.closing(stores.make_server(stores.store_settings(recorded))) as server:
+            unmarked="0.4.0/sqlite/*", extended="0.2.0/sqlite/* */*-encrypted/*")  # fmt: skip
+def test_each_generation_of_a_released_backup_is_restored(unpacked, store, recorded, recording, generation):
+    """The older one was made before the release added its account records. It has those of the release before, if that made the store."""
+    kinds = recording["records"]
+    if generation == 0:
+        previous = unpacked(RELEASES[RELEASES.index(store.split("/")[0]) - 1]) / "sqlite"
+        kinds = stores.read_recording(previous).get("records", {}) if recorded.name in stores.UPGRADED else {}
+    with contextlib.closing(stores.Site(stores.store_settings(recorded))) as server:
         names = sorted(row["generation"] for row in features.ask(server, "backup", "--list", recorded / "backup"))
         assert len(names) == 2
-        server.cli("restore", recorded / "backup", "--generation", names[generation])
-        assert read_schema(server.data_dir) == GENERATIONS[store][generation]
+        server.cli("restore", recorded / "backup", "--generation", names[generation], timeout=300)
         server.start().cli("check", "--full")
         assert {user: snapshot.read_pop3(server, user) for user in snapshot.USERS} == recording["snapshot"]["pop3"]
-        has_holds = generation == 1 or (recorded.name in stores.UPGRADED and not store.startswith("0.2.0/"))
-        assert len(features.ask(server, "hold", "list")) == (len(recording["records"]["Holds"]) if has_holds else 0)
-        if "Deputies" in recording["records"]:
-            assert len(features.ask(server, "deputy", "list")) == generation * len(recording["records"]["Deputies"])
+        assert len(features.ask(server, "hold", "list")) == len(kinds.get("Holds", []))
+        deputies = [row for row in features.ask(server, "deputy", "list") if records.Deputies.OWNER in row.values()]
+        assert len(deputies) == len(kinds.get("Deputies", []))
+        [saved] = server.data_dir.glob("restored-site/**/posthouse.yaml")
+        assert "compatibility_level" not in yaml.safe_load(saved.read_text(encoding="utf-8"))
 
 
-@for_stores(["0.2.0/sqlite-encrypted", "0.3.0/sqlite-encrypted"], extended="*")
+@for_stores(["0.2.0/sqlite-encrypted", "0.3.0/sqlite-encrypted", "0.4.0/sqlite-encrypted"], extended="*")
 def test_a_released_store_opens_with_its_rotated_key_and_retires_the_first(recorded, recording):
     with contextlib.closing(stores.server_on_copy(recorded, None, stores.store_settings(recorded, "second.key"))) as server:
-        assert len(features.ask(server, "key", "list")) == 2
+        assert len(features.ask(upgrade(server), "key", "list")) == 2
         key = bytes.fromhex((recorded / "first.key").read_text().splitlines()[0].removeprefix("POSTHOUSE-MASTER-KEY-1:"))
         server.cli("key", "retire", hashlib.sha256(b"posthouse master key" + key).hexdigest()[:16])
         assert snapshot.read_pop3(server.start(), ALICE) == recording["snapshot"]["pop3"][ALICE]
         server.stop()
-        server.config |= stores.store_settings(recorded, "first.key")
+        server.config = stores.merged(server.config, stores.store_settings(recorded, "first.key"))
         server.write_config()
         assert server.cli("serve", check=False).returncode == 78
 
@@ -370,48 +346,58 @@ def test_a_released_account_keeps_its_directory_link(store, upgraded):
     features.check_directory_link(upgraded)
 
 
-def read_schema(directory):
-    with contextlib.closing(sqlite3.connect(directory / "posthouse.db")) as database:
-        return database.execute("PRAGMA user_version").fetchone()[0]
-
-
 @pytest.mark.parametrize(("store", "schema"), SCHEMAS.items())
-def test_each_released_sqlite_schema_is_recorded(store, schema, recorded, tmp_path):
-    assert read_schema(shutil.copytree(recorded / "data", tmp_path / "data")) == schema
-
-
-@pytest.mark.extended
-@pytest.mark.parametrize("command", ["user list", "check --full", "schema check", "schema upgrade", f"deliver {ALICE}"])
-@pytest.mark.parametrize(("store", "schema"), SCHEMAS.items())
-def test_any_command_can_be_the_first_after_an_upgrade_and_none_finalizes(store, schema, command, recorded):
+def test_each_released_sqlite_schema_is_recorded_and_no_command_changes_it(store, schema, recorded):
     with contextlib.closing(stores.server_on_copy(recorded, None, {})) as server:
-        server.cli(*command.split(), stdin=message("first"))
-        assert read_schema(server.data_dir) == schema
+        assert read_sqlite(server.data_dir)["version"] == schema
+        before = read_site(server)
+        for command in ("user list", "check --repair", "schema check", "domain add example.net", f"deliver {ALICE}"):
+            assert_refused(server, *command.split())
+        assert changed_parts(before, read_site(server)) == []
 
 
-@for_stores(SCHEMAS, extended="65c5c32/* c0b48e1/* 0.2.0/sqlite-encrypted")
-def test_an_upgraded_site_continues_its_backups_and_gets_a_mirror(store, recorded, recording, tmp_path):
-    settings = stores.store_settings(recorded)
-    with contextlib.closing(Machine(settings)) as primary, contextlib.closing(Machine(settings)) as mirror:
-        shutil.copytree(recorded / "data", primary.data_dir, dirs_exist_ok=True)
-        primary.write_config()
-        backup = shutil.copytree(recorded / "backup", tmp_path / "backup")
-        before = len(primary.json("backup", "--list", backup))
-        primary.cli("backup", backup, "--keep", "9")
-        primary.cli("backup", "--verify", backup)
-        assert len(primary.json("backup", "--list", backup)) == before + 1
-        compressed = primary.json("--set", "compatibility_level=4", "--set", "store.check_identity=false", "backup", backup, "--keep", "9")
-        assert (backup / "generations" / compressed["generation"] / "posthouse.db.zst").exists()
-        primary.cli("backup", "--verify", backup)
+@for_stores([*SCHEMAS, "0.4.0/sqlite", "0.4.0/sqlite-encrypted"], extended="65c5c32/* 0.2.0/sqlite-encrypted 0.4.0/sqlite")
+def test_an_upgraded_site_continues_its_backups_and_gets_a_mirror(old_site, recorded, recording, settings, tmp_path):
+    primary = upgrade(old_site)
+    backup = shutil.copytree(recorded / "backup", tmp_path / "backup")
+    before = len(primary.json("backup", "--list", backup))
+    primary.cli("backup", backup, "--keep", "9")
+    primary.cli("backup", "--verify", backup)
+    assert len(primary.json("backup", "--list", backup)) == before + 1
 
-        mirror.point_at(primary.admin_port)
-        mirror.token_path.write_bytes(primary.start().cli("token", "create", "new-standby", "--scope", "mirror").stdout)
+    token = primary.start().json("token", "create", "new-standby", "--scope", "mirror")["token"]
+    with contextlib.closing(stores.make_mirror(primary, token, stores.merged(stores.store_settings(recorded), settings))) as mirror:
         mirror.run("mirror")
         mirror.catch_up()
         primary.stop()
         mirror.cli("mirror", "promote")
         mirror.await_exit()
         assert snapshot.read_pop3(mirror.start(), ALICE) == recording["snapshot"]["pop3"][ALICE]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("store", ["65c5c32/sqlite", "65c5c32/deferred", "65c5c32/lwt-james"])
+def test_a_release_refuses_the_upgraded_store(old_site, keyspace_at, release):
+    """Every release opens these stores before the upgrade."""
+    path = old_site.directory / "release.yaml"
+    path.write_text(json.dumps({name: old_site.config[name] for name in ("hostname", "data_dir", "store", "cassandra") if name in old_site.config}))
+    before = read_site(upgrade(old_site), keyspace_at)
+    for command in ("serve", "user list", "check --repair", "schema upgrade"):
+        result = subprocess.run([release_binary(release), "--config", path, *command.split()], capture_output=True, timeout=300)
+        assert result.returncode != 0 and (b"profile" if keyspace_at else b"schema version") in result.stderr, (command, result.stderr)
+    assert changed_parts(before, read_site(old_site, keyspace_at)) == []
+
+
+@for_stores(["0.4.0/lwt-unfinalized"])
+def test_a_loaded_keyspace_has_the_recorded_tombstones(old_site, recorded, keyspace_at):
+    """A write from before the deletion, such as a late hint, must not bring a row back."""
+    table = f"{old_site.config['cassandra']['keyspace']}.user"
+    started_us = json.loads((recorded / "keyspace.json").read_text())["started_us"]
+    users = ("former@reused.example", "never-removed@reused.example")
+    for user in users:
+        keyspace_at.session.execute(f"INSERT INTO {table} (name) VALUES (%s) USING TIMESTAMP %s", [user, started_us])
+    assert [len(list(keyspace_at.session.execute(f"SELECT name FROM {table} WHERE name = %s", [user]))) for user in users] == [0, 1]
 
 
 @pytest.mark.parametrize("release", stores.release_names())
@@ -431,7 +417,7 @@ def test_the_recorded_wal_holds_mail_that_the_database_file_lacks(unpacked, rele
 @pytest.mark.parametrize("store", ["c0b48e1/sqlite/backup"])
 def test_a_backup_is_restored_into_a_keyspace(recorded, recording, cassandra):
     keyspace = cassandra.new_keyspace_name()
-    with contextlib.closing(stores.make_server(cassandra.settings("deferred", keyspace))) as server:
+    with contextlib.closing(stores.Site(cassandra.settings("deferred", keyspace))) as server:
         server.cli("schema", "create", "--replication", f"{stores.DATACENTER}=1", timeout=300)
         server.cli("restore", recorded / "backup", timeout=300)
         server.start()

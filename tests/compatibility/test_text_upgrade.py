@@ -1,20 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an earlier release indexed, previewed, threaded and named stays right after an upgrade, and becomes better."""
+"""What 0.2.0 indexed, previewed, threaded and named stays right after an upgrade, and becomes better."""
 
 import contextlib
 import json
-import pathlib
 import unicodedata
 
 import pytest
 import stores
 from scenario import ALICE, PASSWORD, connect_jmap
-from support import preload
 from support.account import Account
 from support.imap import Client
 from support.posthouse import BINARY
-from support.releases import FOURTH, THIRD, release_binary
-from test_rolling_upgrade import await_value
+from support.releases import THIRD, release_binary
+from upgrading import upgrade
 
 pytestmark = pytest.mark.long
 
@@ -38,12 +36,14 @@ def imap_of(server):
         yield imap
 
 
-def start_release(stack, release, engine, directory):
+def start_release(stack, engine, directory):
     settings = {"store": {"encryption_key_file": str(directory / "key")}} if engine == "encrypted" else {}
     if engine in ON_CASSANDRA:
         cassandra = stack.enter_context(stores.connect_cassandra())
         settings = cassandra.settings(engine, cassandra.new_keyspace_name())
-    server = stack.enter_context(contextlib.closing(stores.make_server(settings, release_binary(release))))
+    server = stack.enter_context(contextlib.closing(stores.Site(settings, release_binary(THIRD))))
+    del server.config["problems"]  # 0.2.0 has no such section
+    server.write_config()
     if engine == "encrypted":
         server.cli("key", "generate", directory / "key")
     if engine in ON_CASSANDRA:
@@ -53,37 +53,9 @@ def start_release(stack, release, engine, directory):
 
 
 @pytest.mark.parametrize("engine", ["sqlite", "encrypted", *ON_CASSANDRA])
-def test_searches_find_the_same_while_two_releases_replace_each_others_index(engine, tmp_path):
-    searches = {b"BODY word07x": [8], b"TEXT ord1": list(range(11, 21)), b"SUBJECT absent": [], b"BODY common": list(range(1, 81))}
-
-    def check():
-        with imap_of(server) as imap:
-            assert {key: imap.search(b"SEARCH " + key) for key in searches} == searches
-
-    def indexed():
-        check()  # on Cassandra, a search starts the indexing
-        return json.loads(server.cli("--json", "index", "status").stdout)["messages"]
-
-    with contextlib.ExitStack() as stack:
-        server = start_release(stack, FOURTH, engine, tmp_path)
-        server.user_add(ALICE, PASSWORD)
-        Account(server, ALICE, PASSWORD).deliver(*(b"Subject: note\r\n\r\ncommon word%02dx\r\n" % number for number in range(80)))
-        server.cli("index", "rebuild", timeout=300)
-        for binary in (BINARY, release_binary(FOURTH), BINARY):
-            check()
-            server.stop()
-            server.binary = binary
-            if engine in ON_CASSANDRA and binary == BINARY:
-                server.cli("schema", "upgrade", timeout=600)
-            server.start()
-            await_value(indexed, 80)
-        check()
-
-
-@pytest.mark.parametrize("engine", ["sqlite", "encrypted", *ON_CASSANDRA])
 def test_a_store_of_0_2_0(engine, tmp_path):
     with contextlib.ExitStack() as stack:
-        server = start_release(stack, THIRD, engine, tmp_path)
+        server = start_release(stack, engine, tmp_path)
         for user in (ALICE, "Ülla@example.org", "ülla@example.org"):
             server.user_add(user, PASSWORD)
         Account(server, ALICE, PASSWORD).deliver(NEWSLETTER, REPLY)
@@ -98,14 +70,10 @@ def test_a_store_of_0_2_0(engine, tmp_path):
         server.stop()
 
         server.binary = BINARY
-        if engine in ON_CASSANDRA:
-            server.cli("schema", "upgrade", timeout=600)
-            server.cli("schema", "finalize", timeout=300)
-        server.prefix = preload.prefix(pathlib.Path(__file__).with_name("skipped_hour.c"), server.directory)
-        server.start()
+        upgrade(server).start()
         with imap_of(server) as imap:
             assert imap.search(b'SEARCH BODY "jerome saves"') == [1]
-            await_value(lambda: "Jérôme saves" in [one["preview"] for one in emails(server).values()], True)
+            assert "Jérôme saves" in [one["preview"] for one in emails(server).values()]
             for folder, count in zip([*FOLDERS, "Büro".encode()], (0, 1, 2, 2), strict=True):
                 imap.select(b'"%s"' % folder)
                 assert len(imap.mailbox.uids()) == count
