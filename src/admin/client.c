@@ -11,6 +11,7 @@
 
 #include "admin/audit/audit.h"
 #include "base/mem.h"
+#include "db/format.h"
 
 enum { PIECE_BYTES = 65536 };
 
@@ -179,21 +180,20 @@ static int take_line(struct ph_admin_client *client, const json_t *line, const s
                    text == NULL ? "the server gave no reason" : text);
 }
 
-/* An older server ignores the arguments that it does not know, such as "dry-run" or a token's "domain". So it gets only the
- * operations that keep a site running until the restart. */
+/* A server of another version may ignore an argument, such as "dry-run" or a token's "domain". So it gets only the operations that
+ * watch and stop it while its package is replaced. */
 static int check_server_version(const struct ph_admin_client *client, const char *operation,
                                 struct ph_error *err)
 {
-    static const char *const for_any_version[] = {"backup", "deliver", "drain",
-                                                  "health", "metrics", "status"};
-    bool is_safe = strverscmp(client->server_version, PH_VERSION) >= 0;
+    static const char *const for_any_version[] = {"drain", "health", "metrics", "status"};
+    bool is_safe = strcmp(client->server_version, PH_VERSION) == 0;
     for (size_t i = 0; !is_safe && i < sizeof for_any_version / sizeof for_any_version[0]; i++) {
         is_safe = strcmp(operation, for_any_version[i]) == 0;
     }
     return is_safe ? PH_OK
                    : ph_fail(err, PH_EUNAVAILABLE,
-                             "the running server is version %s, but this command is version %s: restart the "
-                             "server to finish the upgrade",
+                             "the running server is version %s, but this command is version %s: stop the "
+                             "server, " PH_DB_UPGRADE_ADVICE ", and start it",
                              client->server_version, PH_VERSION);
 }
 

@@ -16,7 +16,7 @@ int ph_admin_connect(const char *path, struct ph_admin_client **out_client, stru
 void ph_admin_disconnect(struct ph_admin_client **client);
 
 /* As ph_admin_run. PH_EUNAVAILABLE or PH_EUNKNOWN_OUTCOME: the connection broke before the answer was there.
- * PH_EUNAVAILABLE also if the server is an older version, which could misread the request. */
+ * PH_EUNAVAILABLE also if the server is of another version, which could misread the request. */
 int ph_admin_ask(struct ph_admin_client *client, const struct ph_admin_request *request,
                  const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err) PH_MUST_USE;
 /* False: the server ended before it had the whole request, so nothing was done. */

@@ -6,7 +6,7 @@
  * everything; others are closed without a word.
  *
  * The protocol. The server speaks first, with its version:
- *     {"posthouse":"0.2.0"}
+ *     {"posthouse":"VERSION"}
  * A client that sees the connection end before that was not heard. A request is one line and then octets:
  *     {"operation":"user add","arguments":{"user":"a@example.org"},"octets":7}
  *     secret!

@@ -34,6 +34,7 @@ sources = files(
   'cli/provision/dump.c',
   'cli/provision/yaml_tree.c',
   'cli/restore/command.c',
+  'cli/restore/conversion.c',
   'cli/restore/copy.c',
   'cli/restore/key.c',
   'cli/restore/replaced.c',

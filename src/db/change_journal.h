@@ -3,7 +3,7 @@
  * The change journal of a SQLite store: which messages, mailboxes and tables were written, in the order of the commits.
  *
  * It exists only while a copy asks for it, and is dropped a week after the last ph_change_journal_keep. Triggers fill it, so it also
- * records offline commands, repairs and older releases. It keeps the newest 262,144 entries. An entry names what was written;
+ * records offline commands and repairs. It keeps the newest 262,144 entries. An entry names what was written;
  * the reader takes the current values from the tables.
  *
  * Only for a store that is local. Threads: any. Blocking.

@@ -28,9 +28,7 @@ static void say_problem(const struct export *export, const char *where, const ch
 
 const char *ph_account_export_shown_name(const json_t *mailbox)
 {
-    const char *shown =
-        json_string_value(json_object_get(mailbox, "shown")); /* absent from an older server */
-    return shown != NULL ? shown : json_string_value(json_object_get(mailbox, "name"));
+    return json_string_value(json_object_get(mailbox, "shown"));
 }
 
 static int take_mailbox(void *ctx, json_t *item, struct ph_error *err)
@@ -135,7 +133,7 @@ static int ask(const struct export *export, const char *operation, json_t *argum
     return export->options->ask(export->options->ask_ctx, operation, arguments, NULL, sink, out_answer, err);
 }
 
-/* Like ask, but repeats a request that met damage with `salvage`, which an older server does not know. */
+/* Like ask, but repeats a request that met damage with `salvage`. */
 static int ask_or_salvage(struct export *export, const char *operation, json_t *arguments,
                           const struct ph_admin_sink *sink, json_t **out_answer, struct ph_error *err)
 {
@@ -270,9 +268,7 @@ static int export_scripts(struct export *export, struct ph_error *err)
     json_t *answer = NULL;
     int result =
         ask(export, "sieve list", json_pack("{s:s}", "user", export->options->user), &sink, &answer, err);
-    if (result == PH_EINVALID || result == PH_ENOTFOUND) {
-        result = PH_OK; /* an older server has neither the operation nor scripts */
-    }
+    result = result == PH_ENOTFOUND ? PH_OK : result; /* the mail of a name without an account */
     for (size_t i = 0; result == PH_OK && i < json_array_size(scripts); i++) {
         result = export_script(export, json_array_get(scripts, i), err);
     }

@@ -108,9 +108,8 @@ json_t *ph_backup_state_result(const struct ph_backup_counts *counts, const json
                   (json_int_t)counts->files, "bytes", (json_int_t)counts->octets, "new_files",
                   (json_int_t)counts->new_files, "new_bytes", (json_int_t)counts->new_octets, "missing",
                   (json_int_t)counts->missing, "removed", (json_int_t)counts->removed);
-    json_object_update_new(result, json_pack("{s:I, s:I, s:I}", "records", (json_int_t)counts->records,
-                                             "damaged", (json_int_t)counts->damaged, "linked_bytes",
-                                             (json_int_t)counts->linked_bytes));
+    json_object_update_new(result, json_pack("{s:I, s:I}", "records", (json_int_t)counts->records, "damaged",
+                                             (json_int_t)counts->damaged));
     const json_t *omitted = json_object_get(site, "omitted");
     json_object_set_new(result, "omitted", json_is_array(omitted) ? json_deep_copy(omitted) : json_array());
     if (counts->not_pruned[0] != '\0') {

@@ -10,7 +10,7 @@
 #include "admin/recovery/revocations.h"
 #include "base/json.h"
 
-#define MARK "access" /* the baseline has these keys; those of 0.2.0 have not */
+#define MARK "access" /* says that the baseline lists access; without it, nothing can be compared */
 
 /* Returns a text that changes when a user whom ITEM concerns is renamed. */
 static struct ph_bytes names_of(const struct ph_access_items *items, const struct ph_access_item *item,

@@ -57,16 +57,14 @@ static void on_problem(void *ctx, const char *where, const char *text)
         a->r, a->r->domain == NULL ? where : ph_arena_printf(&a->arena, "%s %s", a->user, where), text);
 }
 
-/* Keeps a second restore of the user, on any server, from adding the same messages. A server of an earlier release has no leases. */
+/* Keeps a second restore of the user, on any server, from adding the same messages. */
 static int lease(struct account *a, bool ends, struct ph_error *err)
 {
     json_auto_t *answer = NULL;
     a->leased_us = ph_now_us();
-    const int result =
-        a->r->live->ask(a->r->live->ctx, "import lease",
-                        json_pack("{s:s, s:s, s:b}", "user", a->user, "holder", a->holder, "ends", ends),
-                        NULL, NULL, &answer, err);
-    return result == PH_EINVALID ? PH_OK : result;
+    return a->r->live->ask(a->r->live->ctx, "import lease",
+                           json_pack("{s:s, s:s, s:b}", "user", a->user, "holder", a->holder, "ends", ends),
+                           NULL, NULL, &answer, err);
 }
 
 static int take_lease(struct account *a)

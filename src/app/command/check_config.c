@@ -52,10 +52,17 @@ int ph_cli_report_config(const struct ph_cli_call *call, const struct ph_buf *pr
 
 int ph_cli_load_config(const struct ph_cli_call *call, struct ph_config **out_config)
 {
+    return ph_cli_load_config_text(call, (struct ph_bytes){0}, out_config);
+}
+
+int ph_cli_load_config_text(const struct ph_cli_call *call, struct ph_bytes text,
+                            struct ph_config **out_config)
+{
     struct ph_config_source source = {
         .path = ph_cli_config_path(call),
         .overrides = call->overrides,
         .override_count = call->override_count,
+        .text = text,
     };
     struct ph_buf problems = PH_BUF(PH_CONFIG_PROBLEMS_MAX);
     struct ph_error err = {0};

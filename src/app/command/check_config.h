@@ -12,6 +12,9 @@
 /* Loads what CALL names. The result is an exit code: EX_OK, or EX_CONFIG after every problem was printed to standard
  * error. */
 int ph_cli_load_config(const struct ph_cli_call *call, struct ph_config **out_config) PH_MUST_USE;
+/* The same with TEXT as in struct ph_config_source. */
+int ph_cli_load_config_text(const struct ph_cli_call *call, struct ph_bytes text,
+                            struct ph_config **out_config) PH_MUST_USE;
 /* Prints why ph_config_load has failed, and returns EX_CONFIG. */
 int ph_cli_report_config(const struct ph_cli_call *call, const struct ph_buf *problems, struct ph_error *err);
 

@@ -45,7 +45,6 @@ struct ph_healer {
     struct side mirror;
     struct side primary;
     unsigned passes;
-    uint64_t report_due_us; /* an older primary refuses reports */
 };
 
 /* ---- From the primary ---- */
@@ -145,23 +144,13 @@ static bool report(struct ph_healer *h)
     PH_LOCAL_BUF(answer, ANSWER_BYTES_MAX);
     struct ph_error err = {0};
     int result = ph_mirror_damage_get(h->admin, &h->mirror.damage, &err);
-    if (result == PH_OK && ph_now_us() >= h->report_due_us) {
+    if (result == PH_OK) {
         ph_mirror_damage_encode(&h->mirror.damage, &request);
         result = ph_mirror_link_ask(h->link, PH_MIRROR_DAMAGE, 0, ph_buf_view(&request), &answer, &err);
         result = result == PH_OK ? ph_mirror_damage_decode(ph_buf_view(&answer), &h->primary.damage, &err)
                                  : result;
     }
-    if (result == PH_EINVALID) {
-        h->report_due_us = ph_after_ms(RETRY_MS);
-        h->primary.damage = (struct ph_segment_damage){0};
-    }
-    return result == PH_OK || result == PH_EINVALID;
-}
-
-static bool is_primary_reachable(struct ph_healer *h)
-{
-    h->report_due_us = 0;
-    return report(h);
+    return result == PH_OK;
 }
 
 static void begin_scan_if_due(struct side *side)
@@ -201,7 +190,7 @@ static bool take_step(struct ph_healer *h, struct side *side)
     struct ph_error err = {0};
     int result = side->step(h, &scan, &err);
     if (result != PH_OK) {
-        if (!is_primary_reachable(h)) {
+        if (!report(h)) {
             return false;
         }
         log_failure(h, side, NULL, &err);
@@ -209,7 +198,7 @@ static bool take_step(struct ph_healer *h, struct side *side)
     }
     for (size_t i = 0; i < scan.count; i++) {
         result = side->heal(h->admin, h->link, &scan.found[i], &err);
-        if (result == PH_EUNAVAILABLE && !is_primary_reachable(h)) {
+        if (result == PH_EUNAVAILABLE && !report(h)) {
             return false;
         }
         if (result != PH_OK) {

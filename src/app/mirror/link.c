@@ -190,9 +190,9 @@ static int fail_with_status(struct ph_mirror_link *link, const struct ph_buf *bo
         return ph_fail(err, PH_EDENIED, "the primary refused the token, which needs the scope mirror: %.160s",
                        detail);
     }
-    return ph_fail(
-        err, PH_EUNAVAILABLE, "%.80s responded with HTTP status %ld: %.120s", link->config->primary, status,
-        status == STATUS_NOT_FOUND ? "it is not an admin listener, or its version has no mirrors" : detail);
+    return ph_fail(err, PH_EUNAVAILABLE, "%.80s responded with HTTP status %ld: %.120s",
+                   link->config->primary, status,
+                   status == STATUS_NOT_FOUND ? "it is not an admin listener" : detail);
 }
 
 static const char *reason_of(const struct ph_mirror_link *link, CURLcode code)

@@ -154,11 +154,6 @@ static int catch_up(struct promotion *p, struct ph_error *err)
     const struct ph_migration_counts *counts = &pass.counts;
     for (unsigned done = 1; done <= PASSES_MAX; done++) {
         PH_TRY(ph_mirror_pass_run(&pass, &p->standby, err));
-        if (counts->is_from_newer) {
-            return ph_fail(
-                err, PH_EINVALID,
-                "the primary is a newer version, so nothing was switched: upgrade this machine, and run this command again");
-        }
         if (counts->problems > 0) {
             return ph_fail(
                 err, PH_EINVALID,

@@ -3,7 +3,8 @@
  * What a mirror asks of its primary, besides the requests of a migration.
  *
  * A request is the body of a POST to PH_API_MIRROR_PATH: a record (migrate/store/records.h) of a kind, a number and bytes.
- * All other kinds belong to migrate/store. The two sides may be different versions, so a kind never changes its meaning.
+ * All other kinds belong to migrate/store. A pass refuses a primary of another format, but the kinds below are also sent before one, so
+ * none ever changes its meaning.
  */
 #ifndef PH_APP_MIRROR_PROTOCOL_H
 #define PH_APP_MIRROR_PROTOCOL_H
@@ -21,7 +22,6 @@ enum ph_mirror_request {
     PH_MIRROR_HANDOVER, /* the answer is a record of PH_MIRROR_HANDOVER_TYPES */
     PH_MIRROR_RETIRE, /* the number is the session, and the bytes are the identity of the mirror's store, then its marker */
     PH_MIRROR_DONE, /* the bytes are that identity; the process ends */
-    /* Release 0.2.0 refuses these with PH_EINVALID. */
     PH_MIRROR_DAMAGE =
         110,          /* the bytes are the mirror's PH_MIRROR_DAMAGE_TYPES, and the answer is the primary's */
     PH_MIRROR_WANTED, /* the bytes are a position; the answer is the next one, and the damaged messages before it */

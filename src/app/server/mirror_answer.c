@@ -73,7 +73,7 @@ static int answer_own(struct ph_server *server, const struct ph_admin_request *c
     case PH_MIRROR_WANTED:
     case PH_MIRROR_OFFER:
         return ph_mirror_offers_answer(server->standby.offers, &server->admin, caller, request, out, err);
-    default: return ph_fail(err, PH_EINVALID, "unknown request: the primary is an older version");
+    default: return ph_fail(err, PH_EINVALID, "unknown request of a mirror");
     }
 }
 

@@ -34,7 +34,6 @@
 #include "blob/segment/store.h"
 #include "blob/spool_pool.h"
 #include "db/encryption.h"
-#include "db/format.h"
 #include "db/separator.h"
 #include "db/sqlite/sqlite.h"
 #include "db/statement_ids.h"
@@ -127,12 +126,7 @@ static int make_directory(const char *path, struct ph_error *err)
 static int open_cassandra(struct ph_layers *layers, struct ph_error *err)
 {
     const struct ph_config *config = layers->config;
-    if (!config->is_upgrading && ph_layers_is_old_machine(config)) {
-        return ph_fail(
-            err, PH_EINVALID,
-            "the configuration of this machine has not been converted to format %d: " PH_DB_UPGRADE_ADVICE,
-            PH_DB_FORMAT);
-    }
+    PH_TRY(config->is_upgrading ? PH_OK : ph_layers_check_machine(config, err));
     PH_TRY(ph_app_cassandra_open(config, layers->log, layers->is_brief, &layers->db, err));
     PH_TRY(make_directory(config->root->data_dir, err));
     return ph_layers_mark_machine(config, err);

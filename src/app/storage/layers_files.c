@@ -111,7 +111,7 @@ static const char *marker_path(const struct ph_config *config, struct ph_arena *
     return ph_arena_printf(arena, "%s/format-%d", config->root->data_dir, PH_DB_FORMAT);
 }
 
-bool ph_layers_is_old_machine(const struct ph_config *config)
+static bool is_old_machine(const struct ph_config *config)
 {
     PH_LOCAL_ARENA(arena);
     const char *directory = config->root->data_dir;
@@ -120,6 +120,16 @@ bool ph_layers_is_old_machine(const struct ph_config *config)
            access(ph_arena_printf(&arena, "%s/spool", directory), F_OK) == 0 &&
            access(marker_path(config, &arena), F_OK) != 0 &&
            (!has_data(config, "posthouse.db") || ph_sqlite_check_format(directory, NULL) != PH_OK);
+}
+
+int ph_layers_check_machine(const struct ph_config *config, struct ph_error *err)
+{
+    return is_old_machine(config)
+               ? ph_fail(
+                     err, PH_EINVALID,
+                     "the configuration of this machine has not been converted to format %d: " PH_DB_UPGRADE_ADVICE,
+                     PH_DB_FORMAT)
+               : PH_OK;
 }
 
 int ph_layers_mark_machine(const struct ph_config *config, struct ph_error *err)

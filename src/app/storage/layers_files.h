@@ -10,9 +10,9 @@ int ph_layers_check_files(const struct ph_layers *layers, struct ph_error *err) 
 
 /*
  * Each machine of a cluster has a configuration file of its own, which the keyspace knows nothing about. An empty file in data_dir
- * says that it is a file for this format (db/format.h). The first function reports a used data_dir that lacks this marker.
+ * says that it is a file for this format (db/format.h). The first function returns PH_EINVALID for a used data_dir that lacks this marker.
  */
-bool ph_layers_is_old_machine(const struct ph_config *config);
+int ph_layers_check_machine(const struct ph_config *config, struct ph_error *err) PH_MUST_USE;
 int ph_layers_mark_machine(const struct ph_config *config, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -7,6 +7,7 @@
 #include "app/storage/ask.h"
 #include "app/storage/encryption.h"
 #include "app/storage/layers.h"
+#include "app/storage/layers_files.h"
 #include "base/local.h"
 #include "db/restored.h"
 #include "db/sqlite/sqlite.h"
@@ -37,6 +38,7 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
                   struct ph_error *err)
 {
     if (config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA) {
+        PH_TRY(request->work == PH_APP_SCHEMA_CHECK ? ph_layers_check_machine(config, err) : PH_OK);
         return ph_app_cassandra_schema(config, request, each, ctx, err);
     }
     if (request->work == PH_APP_SCHEMA_CREATE) {

@@ -22,6 +22,8 @@ json_t *ph_site_files_collect(const struct ph_config *config);
 
 /* Appends the configuration file of SITE to OUT. Returns false if SITE, which may be NULL, has none. */
 bool ph_site_files_config(const json_t *site, struct ph_buf *out);
+/* Replaces the content of that file. */
+void ph_site_files_set_config(json_t *site, struct ph_bytes content);
 
 enum ph_site_file_outcome {
     PH_SITE_FILE_WRITTEN,  /* it did not exist */

@@ -65,6 +65,18 @@ bool ph_site_files_config(const json_t *site, struct ph_buf *out)
     return false;
 }
 
+void ph_site_files_set_config(json_t *site, struct ph_bytes content)
+{
+    PH_LOCAL(ph_buf_wipe) struct ph_buf text = PH_BUF(SIZE_MAX);
+    const json_t *files = json_object_get(site, "files");
+    ph_base64_encode(content, &text);
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        if (is_config(json_array_get(files, i))) {
+            json_object_set_new(json_array_get(files, i), "content", json_string(ph_buf_cstr(&text)));
+        }
+    }
+}
+
 /* ---- Owners and modes ---- */
 
 /* Reads the attributes of ENTRY, which may be NULL for a directory. Below a root, files belong to the caller. */

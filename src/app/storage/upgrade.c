@@ -65,7 +65,7 @@ static int look_at_sqlite(struct run *run)
 static int look_at_cassandra(struct run *run)
 {
     struct ph_key_row key_row;
-    run->is_old_machine = ph_layers_is_old_machine(run->config);
+    run->is_old_machine = ph_layers_check_machine(run->config, NULL) != PH_OK;
     PH_TRY(ph_app_cassandra_upgrade_look(run->config, &run->state, &run->origin, run->err));
     const int result =
         ph_upgrade_is_due(run->state) ? ph_app_encryption_check(run->config, &key_row, run->err) : PH_OK;

@@ -88,7 +88,7 @@ struct ph_piece ph_frame_piece(const struct ph_record *record, uint32_t index);
 uint64_t ph_check(struct ph_bytes bytes);
 
 void ph_segment_header_encode(uint32_t number, uint64_t made_us, uint8_t out[PH_SEGMENT_HEADER_BYTES]);
-/* PH_ECORRUPT where BYTES do not begin with a header of segment NUMBER; PH_EINVALID for a later version's. */
+/* PH_ECORRUPT where BYTES do not begin with a header of segment NUMBER; PH_EINVALID for a higher format. */
 int ph_segment_header_check(struct ph_bytes bytes, uint32_t number) PH_MUST_USE;
 
 void ph_record_encode(const struct ph_record *record, uint8_t out[PH_RECORD_HEADER_BYTES]);

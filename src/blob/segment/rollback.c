@@ -28,7 +28,7 @@ struct mark {
         size; /* also covers the last commit, whose content only the next one marks as verified; 0: unknown */
 };
 
-/* The file, little-endian. Each checksum covers all words before it. 0.3.0 reads and writes only the first three. */
+/* The file, little-endian. Each checksum covers all words before it. The last two may be missing. */
 enum { WORD_NUMBER, WORD_VERIFIED, WORD_CHECK, WORD_SIZE, WORD_SIZE_CHECK, WORDS };
 
 static int open_witness(const char *data_directory, int flags)

@@ -125,7 +125,7 @@ int ph_segment_recover(struct ph_segment_store *store, struct ph_error *err) PH_
 /* ---- segment_away.c ---- */
 
 /* Is the file of ROW there, with all that must be in it? *OUT_LACK says what is wrong with it, NULL: nothing. The
- * caller releases *OUT_FILE. PH_EINVALID: a later version wrote it. */
+ * caller releases *OUT_FILE. PH_EINVALID: its format is above ours. */
 int ph_segment_look(struct ph_segment_store *store, const struct ph_segment_row *row,
                     struct ph_segment_file **out_file, uint64_t *out_size, const char **out_lack,
                     struct ph_error *err) PH_MUST_USE;

@@ -46,8 +46,8 @@ struct ph_segment_options {
     bool is_final; /* a missing or truncated segment cannot return, so reading it gives PH_ECORRUPT */
 };
 
-/* Becomes the database's companion. A segment that is missing does not hinder it. PH_EINVALID: one was written by a
- * later version. */
+/* Becomes the database's companion. A segment that is missing does not hinder it. PH_EINVALID: one has a
+ * format above ours. */
 int ph_segment_store_open(const struct ph_segment_options *options, struct ph_db *db,
                           struct ph_blob_store **out_store, struct ph_error *err) PH_MUST_USE;
 void ph_segment_store_close(struct ph_blob_store **store);

@@ -116,7 +116,7 @@ static bool has_same_holders(const struct holders *one, const struct holders *ot
 static bool is_due(const struct lists *l, size_t index)
 {
     const struct ph_pass *pass = l->m->pass;
-    return pass->source_has_table[index] && !ph_table_is_audit(&ph_store_tables[index]) &&
+    return !ph_table_is_audit(&ph_store_tables[index]) &&
            (l->reads_all || pass->tables[index].type != PH_VALUE_NULL);
 }
 
@@ -124,10 +124,8 @@ static int read_table(struct lists *l, size_t index, int64_t now_ms)
 {
     ph_buf_wipe(&l->tables[index]);
     l->tables[index] = PH_BUF(SIZE_MAX);
-    l->has_table[index] = l->m->pass->source_has_table[index];
-    return l->has_table[index]
-               ? ph_selection_read_table(l->m, &ph_store_tables[index], now_ms, &l->tables[index])
-               : PH_OK;
+    l->has_table[index] = true;
+    return ph_selection_read_table(l->m, &ph_store_tables[index], now_ms, &l->tables[index]);
 }
 
 /* With USERS_LAST, the users and domains follow the rest even if they are not due: whatever the rest names is then among them. */

@@ -2,6 +2,7 @@
 /* Answers the requests of a migration (migrate/store/migration-private.h) from an open store. */
 #include "base/local.h"
 #include "db/evidence.h"
+#include "db/format.h"
 #include "db/separator.h"
 #include "mailbox/deleter/deleter.h"
 #include "mailbox/tree/catalog.h"
@@ -43,10 +44,10 @@ static int put_changes(const struct ph_change_search *search, struct ph_buf *out
         ph_flat_row_put(&tables, ph_text_str(ph_store_tables[i].name), ph_text_str(ph_store_tables[i].types),
                         search->tables[i]);
     }
-    ph_flat_row_put(out, ph_i64(PH_PROTOCOL_VERSION), ph_i64(PH_PROTOCOL_OLDEST),
-                    ph_blob(ph_buf_view(&marker)), ph_blob(ph_buf_view(&search->position)),
-                    ph_i64(search->flags), ph_blob(ph_buf_view(&tables)),
-                    ph_blob(ph_buf_view(&search->mailboxes)), ph_i64(search->serial));
+    ph_flat_row_put(out, ph_i64(PH_DB_FORMAT), ph_blob(ph_buf_view(&marker)),
+                    ph_blob(ph_buf_view(&search->position)), ph_i64(search->flags),
+                    ph_blob(ph_buf_view(&tables)), ph_blob(ph_buf_view(&search->mailboxes)),
+                    ph_i64(search->serial));
     return result;
 }
 
@@ -155,9 +156,8 @@ static int read_list(const struct ph_table *table, struct ph_bytes keys, struct 
 static int read_table(struct ph_bytes name, struct ph_bytes keys, struct ph_table_reading reading)
 {
     const struct ph_table *table = ph_store_table_find(name);
-    return table != NULL
-               ? read_list(table, keys, reading)
-               : ph_fail(reading.err, PH_EINVALID, "this release does not have the requested table");
+    return table != NULL ? read_list(table, keys, reading)
+                         : ph_fail(reading.err, PH_EINVALID, "the requested table does not exist");
 }
 
 /* On SQLite, the next user of a name derives the same mailbox ids. Only the UIDVALIDITY differs. */
@@ -281,6 +281,7 @@ int ph_migration_answer(const struct ph_migration_store *store, struct ph_bytes 
     if (kind == PH_REQUEST_DESCRIPTION) {
         PH_TRY(describe(store, &out, err));
     } else if (kind == PH_REQUEST_CHANGES) {
+        PH_TRY(ph_formats_check(PH_DB_FORMAT, number, err));
         PH_TRY(read_changes(store, bytes, &out, err));
     } else if (kind == PH_REQUEST_HOLDERS) {
         PH_TRY(read_holders(store, bytes, &out, err));

@@ -109,7 +109,7 @@ int ph_baseline_read_table(const struct ph_migration_store *store, struct ph_byt
             return read_rows(store, &subjects[i], out, err);
         }
     }
-    return ph_fail(err, PH_EINVALID, "unknown table: the server and the command must be the same version");
+    return ph_fail(err, PH_EINVALID, "the requested table does not exist");
 }
 
 /* ---- Comparing ---- */

@@ -100,7 +100,6 @@ static int apply_mailbox(struct applying *a, const struct ph_mailbox_row *mailbo
     a->replaced.count = 0;
     int result = ph_listed_decode(delta[PH_DELTA_MESSAGES].bytes, &messages, m->err);
     result = result == PH_OK ? ph_flat_rows_index(&gone, delta[PH_DELTA_GONE].bytes, "u", 1, m->err) : result;
-    ph_migration_check_fields(m, "messages", messages.has_unknown_fields);
     /* The digest of the last comparison no longer describes the target. */
     ph_checkpoint_put(&a->plan, &mailbox->id, &(struct ph_checkpoint){PH_MIGRATION_NONE});
     ph_counters_put(&a->plan, &mailbox->id, (uint64_t)delta[PH_DELTA_UID_NEXT].i64, modseq);

@@ -260,9 +260,10 @@ static int sync_messages(struct syncing *s, bool verifies_present)
 
 /* ---- The mailbox ---- */
 
-int ph_snapshot_ask(struct ph_migration *m, const struct ph_mailbox_row *mailbox,
-                    struct ph_checkpoint *out_checkpoint, struct ph_buf *answer,
-                    struct ph_flat_row *out_snapshot)
+/* The snapshot borrows ANSWER. It has no lists if the mailbox is as the target's checkpoint says. */
+static int ask_snapshot(struct ph_migration *m, const struct ph_mailbox_row *mailbox,
+                        struct ph_checkpoint *out_checkpoint, struct ph_buf *answer,
+                        struct ph_flat_row *out_snapshot)
 {
     int result = ph_checkpoint_get(m->target->db, &mailbox->id, out_checkpoint, m->err);
     const bool may_skip = out_checkpoint->state == PH_MIGRATION_COMPLETE && !m->pass->verifies_all;
@@ -298,8 +299,6 @@ static int decode_messages(struct syncing *s)
 {
     struct ph_migration *m = s->m;
     const int result = ph_listed_decode(s->snapshot.at[PH_SNAP_MESSAGES].bytes, &s->source, m->err);
-    ph_migration_check_fields(m, "mailboxes", s->snapshot.count > strlen(PH_SNAPSHOT_TYPES));
-    ph_migration_check_fields(m, "messages", s->source.has_unknown_fields);
     if (s->snapshot.at[PH_SNAP_IS_PARTIAL].i64 != 0) {
         (void)ph_pass_retry(m, &(struct ph_place){.mailbox = s->mailbox->id});
         m->pass->has_gap = s->is_incomplete = true;
@@ -311,7 +310,7 @@ static int sync_all(struct syncing *s, enum ph_migration_state state)
 {
     struct ph_migration *m = s->m;
     struct ph_checkpoint checkpoint = {PH_MIGRATION_COPYING};
-    const uint64_t flaws = m->counts->problems + m->pass->unknown_records;
+    const uint64_t flaws = m->counts->problems;
     const struct ph_bytes digest = s->snapshot.at[PH_SNAP_DIGEST].bytes;
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
@@ -336,8 +335,8 @@ static int sync_all(struct syncing *s, enum ph_migration_state state)
     }
     PH_TRY(ph_change_log_reset(m->target->mailboxes, s->mailbox->user, m->err));
     /* Without the digest, the next full comparison lists the mailbox again. */
-    if (m->counts->problems + m->pass->unknown_records == flaws && !s->is_incomplete &&
-        s->skipped_list.len == 0 && s->surplus.list.count == 0 && digest.len == sizeof checkpoint.digest) {
+    if (m->counts->problems == flaws && !s->is_incomplete && s->skipped_list.len == 0 &&
+        s->surplus.list.count == 0 && digest.len == sizeof checkpoint.digest) {
         memcpy(checkpoint.digest, digest.ptr, digest.len);
     }
     checkpoint.state = PH_MIGRATION_COMPLETE;
@@ -350,7 +349,7 @@ int ph_mailbox_sync(struct ph_migration *m, const struct ph_mailbox_row *mailbox
     struct syncing s = {.m = m, .mailbox = mailbox, .skipped_list = PH_BUF(SIZE_MAX)};
     struct ph_checkpoint checkpoint;
     struct ph_buf answer = PH_BUF(SIZE_MAX);
-    int result = ph_snapshot_ask(m, mailbox, &checkpoint, &answer, &s.snapshot);
+    int result = ask_snapshot(m, mailbox, &checkpoint, &answer, &s.snapshot);
     const bool is_unchanged = s.snapshot.at[PH_SNAP_MESSAGES].type == PH_VALUE_NULL;
     result = result == PH_OK && !is_unchanged ? sync_all(&s, checkpoint.state) : result;
     if (!is_unchanged) {

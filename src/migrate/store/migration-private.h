@@ -116,8 +116,6 @@ ph_migration_write ph_migration_write_buf, ph_migration_write_spool;
 int ph_migration_flush(struct ph_migration *m, struct ph_plan *plan) PH_MUST_USE;
 void ph_migration_report(struct ph_migration *m, const struct ph_mailbox_row *mailbox,
                          const struct ph_uuid *message, const char *text);
-/* Warns if the source's records of WHAT have fields that this release does not know. */
-void ph_migration_check_fields(struct ph_migration *m, const char *what, bool has_unknown_fields);
 
 /* ---- state.c ---- */
 
@@ -138,7 +136,7 @@ int ph_checkpoint_get(struct ph_db *db, const struct ph_uuid *id, struct ph_chec
                       struct ph_error *err) PH_MUST_USE;
 void ph_checkpoint_put(struct ph_plan *plan, const struct ph_uuid *id,
                        const struct ph_checkpoint *checkpoint);
-/* The state PH_MIGRATION_NONE removes the row. Completing the store drops the baseline of an earlier release, and
+/* The state PH_MIGRATION_NONE removes the row. Completing the store drops the baseline of its last release, and
  * serving it drops the checkpoint of the queue. */
 int ph_checkpoint_set(struct ph_db *db, const struct ph_uuid *id, const struct ph_checkpoint *checkpoint,
                       struct ph_error *err) PH_MUST_USE;
@@ -253,10 +251,6 @@ int ph_content_read(const struct ph_migration_store *store, const struct ph_plac
 /* ---- mailbox_sync.c, counters.c, message_copy.c, queue_move.c ---- */
 
 int ph_mailbox_sync(struct ph_migration *m, const struct ph_mailbox_row *mailbox) PH_MUST_USE;
-/* Asks the source for a snapshot, which borrows ANSWER. It has no lists if the mailbox is as the target's checkpoint says. */
-int ph_snapshot_ask(struct ph_migration *m, const struct ph_mailbox_row *mailbox,
-                    struct ph_checkpoint *out_checkpoint, struct ph_buf *answer,
-                    struct ph_flat_row *out_snapshot) PH_MUST_USE;
 /* Lists a mailbox of the target into ANSWER, which the results borrow. Call ph_flat_rows_fini after an error too. */
 int ph_target_list(struct ph_migration *m, const struct ph_mailbox_row *mailbox, struct ph_buf *answer,
                    struct ph_flat_row *out_snapshot, struct ph_flat_rows *out_messages) PH_MUST_USE;

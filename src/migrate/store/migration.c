@@ -133,25 +133,6 @@ void ph_migration_report(struct ph_migration *m, const struct ph_mailbox_row *ma
     m->options->problem(m->options->ctx, where.len > 0 ? ph_buf_cstr(&where) : "target", text);
 }
 
-void ph_migration_check_fields(struct ph_migration *m, const char *what, bool has_unknown_fields)
-{
-    struct ph_pass *pass = m->pass;
-    if (!has_unknown_fields) {
-        return;
-    }
-    pass->unknown_records++;
-    for (size_t i = 0; i < pass->warned.count; i++) {
-        if (strcmp(pass->warned.items[i], what) == 0) {
-            return;
-        }
-    }
-    ph_array_push(&pass->warned, what);
-    m->counts->is_from_newer = true;
-    m->options->warning(
-        m->options->ctx,
-        ph_arena_printf(&pass->arena, "some fields of %s are not copied: upgrade this program", what));
-}
-
 /* ---- Checks ---- */
 
 static int refuse_queued(const struct ph_queue_message *message, const char *owner, void *ctx,

@@ -66,7 +66,6 @@ struct ph_migration_counts {
         current_us; /* monotonic; the target has all that the source had acknowledged by then. 0: unknown */
     bool is_complete;
     bool is_from_james;
-    bool is_from_newer;   /* the source has tables or fields that this version does not copy */
     bool is_other_source; /* the pass was refused: earlier ones read another store */
     char running[160];    /* the processes that still use the source; empty: none */
 };

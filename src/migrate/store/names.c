@@ -38,7 +38,7 @@ struct ph_bytes ph_names_temporary(const struct ph_uuid *id, const struct ph_uui
     return ph_bytes_str(ph_arena_printf(arena, TEMPORARY_PREFIX "%s-%s", texts[0], texts[1]));
 }
 
-/* The names of release 0.2.0 have no destination. */
+/* A name need not have a destination. */
 bool ph_names_is_temporary(const struct ph_mailbox_row *row, struct ph_uuid *out_destination)
 {
     enum { START = sizeof TEMPORARY_PREFIX - 1, END = START + PH_UUID_TEXT_LEN };
@@ -83,7 +83,6 @@ int ph_names_read(struct ph_migration *m)
     if (result == PH_OK) {
         result = ph_flat_rows_index(&source, ph_buf_view(&pass->names_list), PH_MAILBOX_TYPES, 1, m->err);
     }
-    ph_migration_check_fields(m, "mailboxes", source.has_unknown_fields);
     for (size_t i = 0; result == PH_OK && i < source.list.count; i++) {
         const struct ph_flat_row record = ph_flat_rows_at(&source, i);
         struct ph_mailbox_row row = ph_mailbox_of_record(&record);

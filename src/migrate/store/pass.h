@@ -40,14 +40,10 @@ struct ph_pass {
     struct ph_places changed; /* mailboxes */
     struct ph_value
         tables[PH_STORE_TABLES_MAX]; /* as in PH_CHANGED_TABLE_TYPES, by the index in ph_store_tables */
-    bool source_has_table[PH_STORE_TABLES_MAX];
-    int64_t source_version;
-    struct ph_standby_stop stop; /* as the target has it */
-    struct ph_error no_space;    /* why a copy adds no more mail in this pass */
+    struct ph_standby_stop stop;     /* as the target has it */
+    struct ph_error no_space;        /* why a copy adds no more mail in this pass */
     bool verifies_all;
-    bool has_gap;                  /* the round may have missed a message */
-    PH_ARRAY(const char *) warned; /* of ph_migration_check_fields */
-    uint64_t unknown_records;      /* the same */
+    bool has_gap; /* the round may have missed a message */
     uint64_t wrong_copies;
 };
 

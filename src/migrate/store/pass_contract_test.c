@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "db/format.h"
 #include "db/restored.h"
 #include "db/sqlite/engine.h"
 #include "db/statement_ids.h"
@@ -461,150 +462,48 @@ static void model_no_message_is_lost_while_mail_moves(void **state)
     assert_same_mail(pair);
 }
 
-/* ---- Other releases ---- */
+/* ---- Other formats, and invalid responses ---- */
 
-/* Encodes each record of LIST again, with its first KEPT fields and, if ADDS, one more after all that this release knows. */
-static void reshape(struct ph_bytes list, const char *types, size_t kept, bool adds, struct ph_buf *out)
-{
-    while (list.len > 0) {
-        struct ph_flat_row row;
-        struct ph_value values[PH_FLAT_ROW_FIELDS_MAX + 1] = {0};
-        assert_int_equal(ph_flat_row_decode(ph_flat_row_take(&list), types, &row, NULL), PH_OK);
-        memcpy(values, row.at, sizeof row.at);
-        values[strlen(types)] = ph_text_str("new");
-        ph_flat_row_put_values(out, values, adds ? strlen(types) + 1 : kept);
-    }
-}
-
-static void replace(struct ph_buf *answer, struct ph_buf *with)
-{
-    ph_buf_fini(answer);
-    *answer = *with;
-}
-
-/* Passes the record of PH_CHANGES_TYPES in ANSWER through CHANGE, and gives it and the description another field. */
-static void rewrite_changes(struct ph_buf *answer,
-                            void (*change)(struct ph_value *header, struct ph_buf *tables))
+/* Sets FIELD of the record of PH_CHANGES_TYPES in ANSWER. */
+static void rewrite_changes(struct ph_buf *answer, size_t field, struct ph_value value)
 {
     struct ph_bytes rest = ph_buf_view(answer);
     struct ph_buf out = PH_BUF(SIZE_MAX);
-    struct ph_buf tables = PH_BUF(SIZE_MAX);
     struct ph_flat_row header;
-    reshape(ph_flat_row_take(&rest), PH_DESCRIPTION_TYPES, 0, true, &out);
+    ph_buf_bytes(&out, ph_flat_row_take(&rest));
     assert_int_equal(ph_flat_row_decode(rest, PH_CHANGES_TYPES, &header, NULL), PH_OK);
-    change(header.at, &tables);
-    header.at[PH_CHANGES_TABLES] = ph_blob(ph_buf_view(&tables));
-    struct ph_value values[PH_FLAT_ROW_FIELDS_MAX + 1];
-    memcpy(values, header.at, sizeof header.at);
-    values[strlen(PH_CHANGES_TYPES)] = ph_i64(7);
-    ph_flat_row_put_values(&out, values, strlen(PH_CHANGES_TYPES) + 1);
-    ph_buf_fini(&tables);
-    replace(answer, &out);
+    header.at[field] = value;
+    ph_flat_row_put_values(&out, header.at, header.count);
+    ph_buf_fini(answer);
+    *answer = out;
 }
 
-static void add_a_table(struct ph_value *header, struct ph_buf *tables)
-{
-    header[PH_CHANGES_VERSION].i64++;
-    reshape(header[PH_CHANGES_TABLES].bytes, PH_CHANGED_TABLE_TYPES, 0, true, tables);
-    ph_flat_row_put(tables, ph_text_str("calendar"), ph_text_str("tb"), ph_null());
-}
-
-static void as_newer(struct pair *pair, const struct ph_flat_row *request, struct ph_buf *answer)
+static void with_a_higher_format(struct pair *pair, const struct ph_flat_row *request, struct ph_buf *answer)
 {
     (void)pair;
-    struct ph_buf out = PH_BUF(SIZE_MAX);
-    const int64_t kind = request->at[0].i64;
-    if (kind == PH_REQUEST_CHANGES) {
-        rewrite_changes(answer, add_a_table);
-    } else if (kind == PH_REQUEST_TABLE || kind == PH_REQUEST_MAILBOXES || kind == PH_REQUEST_SNAPSHOT) {
-        const char *types = kind == PH_REQUEST_MAILBOXES ? PH_MAILBOX_TYPES : PH_SNAPSHOT_TYPES;
-        reshape(ph_buf_view(answer),
-                kind == PH_REQUEST_TABLE ? ph_store_table_find(request->at[2].bytes)->types : types, 0, true,
-                &out);
-        replace(answer, &out);
-    }
+    assert_int_equal(request->at[0].i64, PH_REQUEST_CHANGES);
+    rewrite_changes(answer, PH_CHANGES_FORMAT, ph_i64(PH_DB_FORMAT + 1));
 }
 
-static void drop_domains(struct ph_value *header, struct ph_buf *tables)
-{
-    struct ph_bytes rest = header[PH_CHANGES_TABLES].bytes;
-    (void)ph_flat_row_take(&rest);
-    ph_buf_bytes(tables, rest);
-}
-
-/* This release lacks the table of domains, and the last field of acmeState. */
-static void as_older(struct pair *pair, const struct ph_flat_row *request, struct ph_buf *answer)
+static void without_tables(struct pair *pair, const struct ph_flat_row *request, struct ph_buf *answer)
 {
     (void)pair;
-    struct ph_buf out = PH_BUF(SIZE_MAX);
-    assert_false(ph_bytes_eq(request->at[2].bytes, PH_BYTES("domains")));
-    if (request->at[0].i64 == PH_REQUEST_CHANGES) {
-        rewrite_changes(answer, drop_domains);
-    } else if (ph_bytes_eq(request->at[2].bytes, PH_BYTES("acmeState"))) {
-        reshape(ph_buf_view(answer), "ttt", 2, false, &out);
-        replace(answer, &out);
-    }
+    assert_int_equal(request->at[0].i64, PH_REQUEST_CHANGES);
+    rewrite_changes(answer, PH_CHANGES_TABLES, ph_null());
 }
 
-static void need_a_newer_copy(struct ph_value *header, struct ph_buf *tables)
-{
-    (void)tables;
-    header[PH_CHANGES_VERSION].i64 = header[PH_CHANGES_OLDEST].i64 = PH_PROTOCOL_VERSION + 1;
-}
-
-static void as_incompatible(struct pair *pair, const struct ph_flat_row *request, struct ph_buf *answer)
-{
-    (void)pair;
-    (void)request;
-    rewrite_changes(answer, need_a_newer_copy);
-}
-
-static void put_settings(struct pair *pair, const char *domain, const char *data)
-{
-    struct ph_plan plan;
-    ph_plan_init(&plan, &pair->source.arena);
-    ph_plan_add(&plan, PH_STAGE_TRUTH, PH_STMT_DOMAIN_INSERT, ph_text_str(domain));
-    ph_plan_add(&plan, PH_STAGE_TRUTH, PH_STMT_ACME_STATE_PUT, ph_text_str("a"), ph_text_str("b"),
-                ph_text_str(data));
-    assert_int_equal(ph_db_apply(pair->source.store.db, &plan, &pair->err), PH_OK);
-}
-
-static void a_newer_source_is_copied_as_far_as_it_is_known(void **state)
+static void a_source_of_another_format_is_refused(void **state)
 {
     struct pair *pair = *state;
     (void)deliver(pair, ALICE, "INBOX");
-    put_settings(pair, "example.org", "one");
-    pair->rewrite = as_newer;
-    pass(pair);
-    assert_true(pair->counts.copied == 1 && pair->counts.rows == 2);
-    assert_non_null(strstr(ph_buf_cstr(&pair->warnings), "table calendar is not copied"));
-    assert_true(pair->counts.is_from_newer);
-    assert_non_null(strstr(ph_buf_cstr(&pair->warnings), "fields of acmeState are not copied"));
-    assert_non_null(strstr(ph_buf_cstr(&pair->warnings), "fields of mailboxes are not copied"));
-    pass(pair);
-    assert_int_equal(pair->request_count, 1);
-    pair->rewrite = NULL;
-    pass(pair);
-    /* All but the audit log, and the holders of names before and after them. */
-    assert_int_equal(pair->requests[PH_REQUEST_TABLE], ph_store_table_count - 1 + 2);
-    assert_true(pair->counts.mailboxes_unchanged == 0 && pair->counts.rows == 0);
-    pair->rewrite = as_incompatible;
+    pair->rewrite = with_a_higher_format;
     assert_int_equal(try_pass(pair), PH_EINVALID);
-    assert_non_null(strstr(pair->err.text, "upgrade the older one"));
-}
-
-static void what_an_older_source_lacks_is_left_alone(void **state)
-{
-    struct pair *pair = *state;
-    put_settings(pair, "example.org", "one");
-    pass(pair);
-    put_settings(pair, "example.net", "two");
-    pair->rewrite = as_older;
-    pass(pair);
-    assert_int_equal(pair->counts.rows, 0);
+    assert_non_null(strstr(pair->err.text, "on the machine of the copy"));
+    pair->rewrite = without_tables;
+    assert_int_equal(try_pass(pair), PH_ECORRUPT);
     pair->rewrite = NULL;
     pass(pair);
-    assert_int_equal(pair->counts.rows, 2);
+    assert_int_equal(pair->counts.copied, 1);
 }
 
 static void damage(struct pair *pair, const struct ph_flat_row *request, struct ph_buf *answer)
@@ -668,8 +567,7 @@ int main(void)
     const struct CMUnitTest local_tests[] = {
         TEST(an_idle_pass_is_one_request_and_no_write),
         TEST(a_busy_pass_costs_nothing_for_each_mailbox),
-        TEST(a_newer_source_is_copied_as_far_as_it_is_known),
-        TEST(what_an_older_source_lacks_is_left_alone),
+        TEST(a_source_of_another_format_is_refused),
         TEST(truncated_responses_lose_nothing),
         TEST(a_source_that_is_restored_during_a_pass_confirms_no_removal),
     };

@@ -8,7 +8,7 @@
 #define ROW_NAME "migrate position"
 #define ROW_TYPES "bbbbiiii"
 enum { SOURCE, RESTORED, RETRIES, FINGERPRINT, COMPARED, MAILBOX_COUNT, IS_UNFINISHED, SERIAL };
-/* The state of the row. Release 0.2.0 writes the first. */
+/* The state of the row: whether the accounts were written in one commit. */
 #define PLAIN_STATE "position"
 #define WHOLE_STATE "whole accounts"
 

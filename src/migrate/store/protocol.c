@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/local.h"
+#include "db/format.h"
 #include "mailbox/view/view.h"
 #include "migrate/store/migration-private.h"
 
@@ -91,14 +92,24 @@ int ph_content_decode(struct ph_bytes bytes, struct ph_flat_row *out_content, st
                  "description of a message", err);
 }
 
-static int check_header(const struct ph_value *at, struct ph_error *err)
+int ph_formats_check(int64_t source, int64_t copy, struct ph_error *err)
 {
-    if (at[PH_CHANGES_VERSION].i64 < PH_PROTOCOL_OLDEST || at[PH_CHANGES_OLDEST].i64 > PH_PROTOCOL_VERSION) {
-        return ph_fail(err, PH_EINVALID,
-                       "the source has version %lld of the copy protocol, and this program has version %d: "
-                       "upgrade the older one",
-                       (long long)at[PH_CHANGES_VERSION].i64, PH_PROTOCOL_VERSION);
-    }
+    return source == copy
+               ? PH_OK
+               : ph_fail(
+                     err, PH_EINVALID,
+                     "the source has format %lld and the copy has format %lld, so nothing is copied: install "
+                     "the same version on the machine of the %s, and " PH_DB_UPGRADE_ADVICE " there",
+                     (long long)source, (long long)copy, source < copy ? "source" : "copy");
+}
+
+/* The format comes first, because it decides the types of the other fields. */
+static int decode_header(struct ph_bytes bytes, struct ph_flat_row *out_header, struct ph_error *err)
+{
+    const struct ph_value *at = out_header->at;
+    PH_TRY(ph_flat_row_decode(bytes, "i", out_header, err));
+    PH_TRY(ph_formats_check(at[PH_CHANGES_FORMAT].i64, PH_DB_FORMAT, err));
+    PH_TRY(ph_flat_row_decode(bytes, PH_CHANGES_TYPES, out_header, err));
     return check(at[PH_CHANGES_POSITION].bytes.len <= POSITION_BYTES_MAX &&
                      at[PH_CHANGES_RESTORED].bytes.len <= MARKER_BYTES_MAX,
                  "position", err);
@@ -111,8 +122,7 @@ int ph_source_changes_decode(struct ph_bytes bytes, struct ph_source_changes *ou
     const struct ph_value *at = c->header.at;
     *c = (struct ph_source_changes){0};
     PH_TRY(ph_flat_row_decode(ph_flat_row_take(&bytes), PH_DESCRIPTION_TYPES, &c->description, err));
-    PH_TRY(ph_flat_row_decode(ph_flat_row_take(&bytes), PH_CHANGES_TYPES, &c->header, err));
-    PH_TRY(check_header(at, err));
+    PH_TRY(decode_header(ph_flat_row_take(&bytes), &c->header, err));
     PH_TRY(check(c->description.at[PH_IS_IDENTITY].bytes.len == PH_DIGEST_BYTES &&
                      is_within(&c->description.at[PH_IS_UID_VALIDITY], UINT32_MAX),
                  "description", err));

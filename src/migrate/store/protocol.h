@@ -2,18 +2,12 @@
 /*
  * The request for a source's changes, and the decoders of responses, which may come from another machine. Pure functions.
  *
- * The two sides may be different releases. A release may append fields to a record, add tables and add kinds of requests. A reader
- * skips fields that it does not know, and reads absent ones as null. It sends a new kind of request only to a source whose version has it.
+ * Both sides must have the same format (db/format.h). Each checks that at the start of every round.
  */
 #ifndef PH_MIGRATE_STORE_PROTOCOL_H
 #define PH_MIGRATE_STORE_PROTOCOL_H
 
 #include "migrate/store/records.h"
-
-/* The oldest version is the lowest that the other side may have. */
-enum { PH_PROTOCOL_VERSION = 2, PH_PROTOCOL_OLDEST = 1 };
-/* The first versions with PH_REQUEST_SHARES and PH_REQUEST_CHECK. */
-enum { PH_PROTOCOL_SHARES = 2, PH_PROTOCOL_CHECK = 2 };
 
 /* A message in a mailbox. A message of zeros means the whole mailbox. Requests carry arrays of these. */
 struct ph_place {
@@ -33,7 +27,7 @@ static inline bool ph_place_is_mailbox(const struct ph_place *place)
 /* Sorts by mailbox, or else by message, and removes duplicates. */
 void ph_places_sort(struct ph_places *places, bool is_by_mailbox);
 
-/* ---- PH_REQUEST_CHANGES: the number is the version, and the bytes are this record ---- */
+/* ---- PH_REQUEST_CHANGES: the number is PH_DB_FORMAT, and the bytes are this record ---- */
 
 /* The retries are places to be reported as changed. A mirror adds its store's identity, and the last PH_CHANGES_SERIAL that it got. */
 #define PH_ASK_TYPES "bbibi"
@@ -41,10 +35,9 @@ enum { PH_ASK_POSITION, PH_ASK_RETRIES, PH_ASK_FLAGS, PH_ASK_COPY, PH_ASK_SERIAL
 enum { PH_WANTS_POSITION = 1, PH_WANTS_CHANGES = 2, PH_WANTS_PART = 4 /* only some accounts */ };
 
 /* The response is the description, followed by this record. The position was taken before anything else was read. */
-#define PH_CHANGES_TYPES "iibbibbi"
+#define PH_CHANGES_TYPES "ibbibbi"
 enum {
-    PH_CHANGES_VERSION,
-    PH_CHANGES_OLDEST,
+    PH_CHANGES_FORMAT,
     PH_CHANGES_RESTORED, /* PH_RESTORED_MARKER */
     PH_CHANGES_POSITION,
     PH_CHANGES_FLAGS,
@@ -83,7 +76,10 @@ struct ph_source_changes {
     struct ph_flat_rows mailboxes;
 };
 
-/* The result borrows BYTES. Call ph_source_changes_fini after an error too. PH_EINVALID: the versions are incompatible. */
+/* Returns PH_EINVALID unless the two formats are equal. */
+int ph_formats_check(int64_t source, int64_t copy, struct ph_error *err) PH_MUST_USE;
+
+/* The result borrows BYTES. Call ph_source_changes_fini after an error too. PH_EINVALID: the source has another format. */
 int ph_source_changes_decode(struct ph_bytes bytes, struct ph_source_changes *out_changes,
                              struct ph_error *err) PH_MUST_USE;
 void ph_source_changes_fini(struct ph_source_changes *changes);

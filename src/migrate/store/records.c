@@ -164,7 +164,6 @@ int ph_flat_rows_index(struct ph_flat_rows *records, struct ph_bytes list, const
         if (checked.count < key_count) {
             return ph_fail(err, PH_ECORRUPT, "a record in the copy protocol lacks its key");
         }
-        records->has_unknown_fields |= checked.count > strlen(types);
         ph_array_push(&records->list, one);
     }
     if (records->list.count < 2) {
@@ -193,13 +192,6 @@ struct ph_flat_row ph_flat_rows_at(const struct ph_flat_rows *records, size_t in
     return record;
 }
 
-static bool has_same_fields(struct ph_bytes one, struct ph_bytes other)
-{
-    const size_t len = one.len < other.len ? one.len : other.len;
-    return memcmp(one.ptr + PH_FLAT_ROW_LENGTH_BYTES, other.ptr + PH_FLAT_ROW_LENGTH_BYTES,
-                  len - PH_FLAT_ROW_LENGTH_BYTES) == 0;
-}
-
 int ph_flat_rows_compare(const struct ph_flat_rows *source, const struct ph_flat_rows *target,
                          bool wants_equal, ph_flat_rows_pair *each, void *ctx)
 {
@@ -209,7 +201,7 @@ int ph_flat_rows_compare(const struct ph_flat_rows *source, const struct ph_flat
         const int order = s == source->list.count   ? 1
                           : t == target->list.count ? -1
                                                     : compare_bytes(key_at(source, s), key_at(target, t));
-        if (order != 0 || wants_equal || !has_same_fields(source->list.items[s], target->list.items[t])) {
+        if (order != 0 || wants_equal || !ph_bytes_eq(source->list.items[s], target->list.items[t])) {
             const struct ph_flat_row one = order <= 0 ? ph_flat_rows_at(source, s) : (struct ph_flat_row){0};
             const struct ph_flat_row other =
                 order >= 0 ? ph_flat_rows_at(target, t) : (struct ph_flat_row){0};

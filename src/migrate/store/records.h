@@ -41,7 +41,6 @@ int ph_flat_row_decode(struct ph_bytes bytes, const char *types, struct ph_flat_
 struct ph_flat_rows {
     const char *types;
     unsigned key_count; /* leading fields that identify a record */
-    bool has_unknown_fields;
     PH_ARRAY(struct ph_bytes) list;
 };
 
@@ -53,7 +52,7 @@ struct ph_flat_row ph_flat_rows_at(const struct ph_flat_rows *records, size_t in
 
 /* One of the two is NULL if that side lacks the key. A result other than PH_OK ends the comparison and is returned. */
 typedef int ph_flat_rows_pair(void *ctx, const struct ph_flat_row *source, const struct ph_flat_row *target);
-/* Calls EACH for every key whose records differ in a field that both have. With WANTS_EQUAL, it is called for the other keys too. */
+/* Calls EACH for every key whose records differ. With WANTS_EQUAL, it is called for the other keys too. */
 int ph_flat_rows_compare(const struct ph_flat_rows *source, const struct ph_flat_rows *target,
                          bool wants_equal, ph_flat_rows_pair *each, void *ctx) PH_MUST_USE;
 

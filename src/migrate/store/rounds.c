@@ -11,6 +11,7 @@
 
 #include "base/local.h"
 #include "db/change_journal.h"
+#include "db/format.h"
 #include "db/statement_ids.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/selection.h"
@@ -60,27 +61,23 @@ static int ask(struct rounds *r, struct ph_buf *answer, struct ph_source_changes
                     r->is_first ? ph_blob(ph_buf_view(&m->pass->position.retries)) : ph_null(), ph_i64(flags),
                     is_whole_copy(m) ? ph_blob(ph_bytes_of(r->identity, sizeof r->identity)) : ph_null(),
                     ph_i64(m->pass->position.serial));
-    PH_TRY(ph_migration_ask(m, PH_REQUEST_CHANGES, PH_PROTOCOL_VERSION, ph_buf_view(&request),
+    PH_TRY(ph_migration_ask(m, PH_REQUEST_CHANGES, PH_DB_FORMAT, ph_buf_view(&request),
                             ph_migration_write_buf, answer));
     return ph_source_changes_decode(ph_buf_view(answer), out_changes, m->err);
 }
 
-/* Digests what decides which data a pass copies. */
-static void take_fingerprint(const struct ph_migration *m, const struct ph_source_changes *changes,
-                             uint8_t out[PH_DIGEST_BYTES])
+/* Digests what decides which data a pass copies. With the format in it, the first pass after an upgrade compares everything. */
+static void take_fingerprint(const struct ph_migration *m, uint8_t out[PH_DIGEST_BYTES])
 {
     const struct ph_migration_selection *selection = &m->options->selection;
     PH_LOCAL_BUF(all, SIZE_MAX);
-    ph_flat_row_put(&all, ph_i64(PH_PROTOCOL_VERSION), changes->header.at[PH_CHANGES_VERSION],
-                    ph_i64(m->options->audit_days), ph_i64((int64_t)selection->domain_count),
-                    ph_i64(m->source_has_uids), ph_i64(m->target_has_uids), ph_i64(m->options->is_copy));
+    ph_flat_row_put(&all, ph_i64(PH_DB_FORMAT), ph_i64(m->options->audit_days),
+                    ph_i64((int64_t)selection->domain_count), ph_i64(m->source_has_uids),
+                    ph_i64(m->target_has_uids), ph_i64(m->options->is_copy));
     for (size_t i = 0; i < selection->domain_count + selection->user_count; i++) {
         const bool is_domain = i < selection->domain_count;
         ph_flat_row_put(&all, ph_text_str(is_domain ? selection->domains[i]
                                                     : selection->users[i - selection->domain_count]));
-    }
-    for (size_t i = 0; i < changes->tables.list.count; i++) {
-        ph_flat_row_put_values(&all, ph_flat_rows_at(&changes->tables, i).at, 2);
     }
     for (size_t i = 0; i < ph_store_table_count; i++) {
         ph_flat_row_put(&all, ph_text_str(ph_store_tables[i].name), ph_text_str(ph_store_tables[i].types));
@@ -88,31 +85,23 @@ static void take_fingerprint(const struct ph_migration *m, const struct ph_sourc
     SHA256(all.ptr, all.len, out);
 }
 
-/* Returns whether any table has changed. */
-static bool note_tables(struct rounds *r, const struct ph_flat_rows *tables, bool is_full)
+static int note_tables(struct ph_migration *m, const struct ph_flat_rows *tables, bool is_full,
+                       bool *out_has_changes)
 {
-    struct ph_migration *m = r->m;
-    bool has_changes = false;
-    for (size_t i = 0; i < tables->list.count; i++) {
+    bool is_valid = tables->list.count == ph_store_table_count;
+    for (size_t i = 0; is_valid && i < tables->list.count; i++) {
         const struct ph_flat_row row = ph_flat_rows_at(tables, i);
         const struct ph_table *table = ph_store_table_find(row.at[0].bytes);
-        const struct ph_value since = is_full ? ph_i64(0) : row.at[2];
-        has_changes |= since.type != PH_VALUE_NULL;
-        if (table == NULL && since.type != PH_VALUE_NULL && r->is_first) {
-            m->counts->is_from_newer = true;
-            m->options->warning(m->options->ctx,
-                                ph_arena_printf(&m->pass->arena,
-                                                "table %.64s is not copied: upgrade this program",
-                                                ph_arena_strdup(&m->pass->arena, row.at[0].bytes)));
-        }
-        if (table != NULL) {
+        is_valid = table != NULL && ph_bytes_eq(row.at[1].bytes, ph_bytes_str(table->types));
+        if (is_valid) {
+            const struct ph_value since = is_full ? ph_i64(0) : row.at[2];
             struct ph_value *noted = &m->pass->tables[table - ph_store_tables];
             const bool is_earlier = since.type != PH_VALUE_NULL && since.i64 < noted->i64;
             *noted = noted->type == PH_VALUE_NULL || is_earlier ? since : *noted;
-            m->pass->source_has_table[table - ph_store_tables] = true;
+            *out_has_changes |= since.type != PH_VALUE_NULL;
         }
     }
-    return has_changes;
+    return is_valid ? PH_OK : ph_fail(m->err, PH_ECORRUPT, "the source sent an invalid list of tables");
 }
 
 /* ---- One round ---- */
@@ -120,7 +109,7 @@ static bool note_tables(struct rounds *r, const struct ph_flat_rows *tables, boo
 static int check_source(struct ph_migration *m)
 {
     struct ph_flat_row verdict = {0};
-    while (is_whole_copy(m) && m->pass->source_version >= PH_PROTOCOL_CHECK && verdict.at[0].i64 == 0) {
+    while (is_whole_copy(m) && verdict.at[0].i64 == 0) {
         PH_LOCAL_BUF(answer, SIZE_MAX);
         PH_TRY(ph_migration_ask(m, PH_REQUEST_CHECK, 0, PH_BYTES(""), ph_migration_write_buf, &answer));
         PH_TRY(ph_flat_row_decode(ph_buf_view(&answer), "i", &verdict, m->err));
@@ -188,10 +177,11 @@ static int apply(struct rounds *r, const struct ph_source_changes *changes)
     const int64_t flags = changes->header.at[PH_CHANGES_FLAGS].i64;
     const size_t changed = pass->changed.list.count;
     uint8_t fingerprint[PH_DIGEST_BYTES];
-    take_fingerprint(m, changes, fingerprint);
+    take_fingerprint(m, fingerprint);
     const bool is_full = r->must_compare || (flags & PH_CHANGES_ARE_KNOWN) == 0 ||
                          memcmp(fingerprint, pass->position.fingerprint, sizeof fingerprint) != 0;
-    const bool has_table_changes = note_tables(r, &changes->tables, is_full);
+    bool has_table_changes = false;
+    PH_TRY(note_tables(m, &changes->tables, is_full, &has_table_changes));
     const bool has_more = (flags & PH_CHANGES_HAVE_MORE) != 0;
     bool is_exact = false;
     memcpy(pass->position.fingerprint, fingerprint, sizeof fingerprint);
@@ -219,7 +209,6 @@ static int run_round(struct rounds *r)
     const int64_t serial = changes.header.at[PH_CHANGES_SERIAL].i64;
     set_bytes(&position->restored, changes.header.at[PH_CHANGES_RESTORED].bytes);
     position->serial = serial > position->serial ? serial : position->serial;
-    m->pass->source_version = changes.header.at[PH_CHANGES_VERSION].i64;
     if (result == PH_OK && r->is_first && m->source_has_uids && !m->target_has_uids) {
         m->options->warning(m->options->ctx, "the target has profile lwt-free, which does not serve IMAP");
     }
@@ -323,7 +312,6 @@ int ph_rounds_run(struct ph_migration *m)
     ph_buf_fini(&pass.names_list);
     ph_array_fini(&pass.names);
     ph_array_fini(&pass.surplus);
-    ph_array_fini(&pass.warned);
     ph_array_fini(&pass.removals.list);
     ph_array_fini(&pass.retries.list);
     ph_array_fini(&pass.changed.list);

@@ -2,8 +2,8 @@
 /*
  * What an unfinished pass leaves in a copy, and a server must not see.
  *
- * Any pass can leave temporary mailboxes, which the release empties. A pass of release 0.2.0, or one into Cassandra, can also leave an
- * account half renamed. The source is gone by now, so that is recognized from the copy alone: the id of an INBOX is derived from the name
+ * Any pass can leave temporary mailboxes, which the release empties. A pass that does not write all accounts in one commit, as into Cassandra, can also leave
+ * an account half renamed. The source is gone by now, so that is recognized from the copy alone: the id of an INBOX is derived from the name
  * of its first owner. admin/recovery/copy_release.h corrects those accounts. Threads: one. Blocking.
  */
 #ifndef PH_MIGRATE_STORE_SETTLE_H

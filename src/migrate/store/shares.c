@@ -103,28 +103,15 @@ static int ask_batch(struct ph_migration *m, struct ph_share_list *lists, size_t
     return result;
 }
 
-/* A source of version 1 has the ACL only in the snapshot. */
-static int ask_snapshot(struct ph_migration *m, struct ph_share_list *list)
-{
-    PH_LOCAL_BUF(answer, SIZE_MAX);
-    struct ph_checkpoint checkpoint;
-    struct ph_flat_row snapshot = {0};
-    const int result = ph_snapshot_ask(m, &list->mailbox, &checkpoint, &answer, &snapshot);
-    take(m, &snapshot.at[PH_SNAP_TABLES + PH_MAILBOX_TABLE_ACL], list);
-    return result;
-}
-
 int ph_share_lists_read(struct ph_migration *m, const struct ph_flat_rows *deltas, bool reads_all,
                         struct ph_share_lists *lists)
 {
-    const size_t step = m->pass->source_version >= PH_PROTOCOL_SHARES ? BATCH_MAX : 1;
     lists->list.count = 0;
     PH_TRY(deltas != NULL ? choose_changed(m, deltas, lists) : PH_OK);
     PH_TRY(reads_all ? choose_others(m, deltas != NULL, lists) : PH_OK);
-    for (size_t at = 0; at < lists->list.count; at += step) {
+    for (size_t at = 0; at < lists->list.count; at += BATCH_MAX) {
         const size_t left = lists->list.count - at;
-        PH_TRY(step == 1 ? ask_snapshot(m, &lists->list.items[at])
-                         : ask_batch(m, &lists->list.items[at], left < step ? left : step));
+        PH_TRY(ask_batch(m, &lists->list.items[at], left < BATCH_MAX ? left : BATCH_MAX));
     }
     return PH_OK;
 }

@@ -169,7 +169,6 @@ int ph_table_sync(struct ph_migration *m, const struct ph_table *table, const st
     ph_arena_init(&arena, 0);
     ph_plan_init(&s.plan, &arena);
     int result = ph_flat_rows_index(&records, source, table->types, table->key_count, m->err);
-    ph_migration_check_fields(m, table->name, records.has_unknown_fields);
     result = result == PH_OK ? compare(&s, &records, since_ms, true) : result;
     s.differences = m->commit == NULL ? s.differences : 0;
     if (result == PH_OK && s.differences > 0) {

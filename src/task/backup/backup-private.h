@@ -108,12 +108,6 @@ uint64_t ph_backup_restored_bytes(const json_t *entry);
 
 /* ---- compressed.c ---- */
 
-static inline bool ph_backup_compresses(const struct ph_backup_options *options)
-{
-    (void)options;
-    return true;
-}
-
 static inline bool ph_backup_is_compressed(const json_t *entry)
 {
     return json_object_get(entry, "expanded_bytes") != NULL;
@@ -173,8 +167,6 @@ void ph_backup_records_fini(struct ph_backup_records *records);
 int ph_backup_take_file(const struct ph_backup_options *options, struct ph_backup_owner owner,
                         const char *source, const char *target, uint64_t remaining_bytes, bool is_segment,
                         struct ph_backup_file *out_file, struct ph_error *err) PH_MUST_USE;
-/* Replaces hard links to the store's segments with copies. Returns the bytes of those that remain. */
-uint64_t ph_backup_unshare(const struct ph_backup_options *options);
 
 /* ---- store_files.c ---- */
 

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/plural.h"
+#include "db/format.h"
 #include "store/account/secret.h"
 #include "task/backup/backup-private.h"
 
@@ -73,7 +74,7 @@ int ph_backup_identify(struct ph_db *db, char out_identity[PH_BACKUP_IDENTITY_BY
     return result;
 }
 
-/* Older versions wrote no name. */
+/* A manifest need not name its store. */
 static int check_store(struct backup *b, const char *newest)
 {
     const char *store = json_string_value(json_object_get(b->before, "store"));
@@ -190,10 +191,9 @@ static int begin(struct backup *b)
     char store
         [PH_BACKUP_IDENTITY_BYTES]; /* a working copy's source has a longer identity, with the same start */
     (void)snprintf(store, sizeof store, "%s", b->options->source);
-    b->manifest =
-        json_pack("{s:i, s:s, s:s, s:s, s:[], s:[], s:[]}", "format",
-                  ph_backup_compresses(b->options) ? 2 : 1, "store", store, "generation",
-                  b->counts->generation, "version", b->options->version, "files", "missing", "extra");
+    b->manifest = json_pack("{s:i, s:s, s:s, s:s, s:[], s:[], s:[]}", "format", PH_DB_FORMAT, "store", store,
+                            "generation", b->counts->generation, "version", b->options->version, "files",
+                            "missing", "extra");
     if (b->options->is_copy) {
         json_object_set_new(b->manifest, "copy", json_true());
     }
@@ -255,9 +255,6 @@ int ph_backup_make(const struct ph_backup_options *options, struct ph_backup_cou
     out_counts->is_made = result == PH_OK;
     if (result == PH_OK && options->keep > 0) {
         ph_backup_prune_after(options, out_counts);
-    }
-    if (result == PH_OK && options->working_copy == NULL) {
-        out_counts->linked_bytes = ph_backup_unshare(options);
     }
     if (result != PH_OK && b->is_begun) {
         (void)!ph_backup_remove_tree(b->unfinished.text, NULL);

@@ -6,7 +6,7 @@
  *
  *     generations/20260101T030000.123456Z/   one backup: its name is when it began, in UTC
  *         manifest.json                      its store; what belongs to it, with octets and SHA-256 of each file
- *         posthouse.db or posthouse.db.zst   the database, of one moment
+ *         posthouse.db.zst                   the database, of one moment
  *         00000042.seg                       segments that were still appended to, or are damaged
  *         site.json                          the configuration and its files (app/storage/site_files.h)
  *     segments/00000007-0005f3a1b2c3d4e5.seg full segments, which never change: all generations share them
@@ -91,8 +91,7 @@ struct ph_backup_counts {
     uint64_t records;    /* that were verified */
     uint64_t damaged; /* entries of "damaged" in the manifest: messages, and content that is in no mailbox */
     uint64_t removed; /* generations */
-    uint64_t linked_bytes; /* of segments that are still hard links to the store, for lack of space */
-    uint64_t disk_bytes;   /* that the directory takes, if it is on the store's file system */
+    uint64_t disk_bytes; /* that the directory takes, if it is on the store's file system */
     struct ph_uuid suspects[PH_BACKUP_SUSPECTS_MAX]; /* the first damaged content, for the store to verify */
     size_t suspect_count;
     bool is_made;         /* the generation has its name */

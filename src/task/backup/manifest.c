@@ -3,9 +3,9 @@
  * Manifests, and the generations that have one. A manifest comes from a directory that others may have written to:
  * every path in it is held against what this program would write before it is used.
  *
- * "files" lists only the store, because earlier releases refuse any other name there. The history and site.json are in "extra".
- * "checksum" covers all other members; manifests of earlier releases have none.
- * Format 2 has a compressed database. Its "octets" and "sha256" describe the stored file, and "expanded_bytes" the restored one.
+ * "format" is that of the store (db/format.h). "files" lists the store, and "extra" the history and site.json.
+ * "checksum" covers all other members; a manifest without "extra" need not have one.
+ * From format 2 on, the database is compressed. Its "octets" and "sha256" describe the stored file, and "expanded_bytes" the restored one.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -18,6 +18,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "db/format.h"
 #include "task/backup/backup-private.h"
 #include "task/backup/encrypted_site.h"
 
@@ -164,7 +165,7 @@ int ph_backup_write_manifest(json_t *manifest, const char *path, struct ph_error
 /* Only the database of format 2 is compressed. */
 static bool has_valid_compression(const json_t *manifest, const json_t *entry)
 {
-    const bool is_expected = ph_json_number(manifest, "format") == 2 &&
+    const bool is_expected = ph_json_number(manifest, "format") >= 2 &&
                              strcmp(ph_backup_text(entry, "as"), PH_BACKUP_DATABASE) == 0;
     return is_expected ? ph_json_number(entry, "expanded_bytes") > 0 : !ph_backup_is_compressed(entry);
 }
@@ -191,8 +192,8 @@ static bool has_valid_entries(const json_t *manifest, const char *generation)
 static const char *fault_of(json_t *manifest, const char *generation, bool has_site)
 {
     const json_int_t format = ph_json_number(manifest, "format");
-    if (format > 2) {
-        return "its format needs a newer release";
+    if (format > PH_DB_FORMAT) {
+        return "its format is above that of this program";
     }
     if (format < 1 || !has_valid_entries(manifest, generation)) {
         return "its fields are missing or invalid";

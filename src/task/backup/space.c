@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Disk space: what a restore needs, what a backup must leave on the store's file system, and the hard links of earlier releases.
- *
- * Those releases linked full segments instead of copying them. A write to the store's file then also changes the backup, and
- * removing the store's file frees nothing. Replacing the links takes space, so it continues only while plenty remains.
+ * Disk space: what a restore needs, and what a backup must leave on the store's file system.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -26,7 +23,6 @@ struct margin {
     uint64_t bytes_max;
 };
 static const struct margin FOR_MAIL = {5, UINT64_C(1) << 30};
-static const struct margin FOR_UNSHARING = {20, UINT64_C(20) << 30};
 
 static bool is_same_device(const char *path, const struct stat *other)
 {
@@ -234,65 +230,4 @@ int ph_backup_check_restore(const char *directory, const char *generation, const
         bytes += is_same_device(needs->temporary, &info) ? copied : 0;
     }
     return require_space(existing, bytes, "restore to another disk with --to", err);
-}
-
-/* ---- Hard links ---- */
-
-/* A link to a store that a restore has set aside is recognized by its owner. Links that the operator has made stay. */
-static bool is_linked_to_store(const struct ph_backup_options *options, const char *name,
-                               const struct stat *info)
-{
-    char segment[sizeof "00000000.seg"];
-    struct ph_backup_path path;
-    struct stat live;
-    (void)snprintf(segment, sizeof segment, "%.8s.seg", name);
-    return info->st_nlink > 1 &&
-           ((options->owner.uid != 0 && info->st_uid == options->owner.uid) ||
-            (ph_backup_join(&path, NULL, options->data_directory, "segments", segment) == PH_OK &&
-             lstat(path.text, &live) == 0 && live.st_ino == info->st_ino && live.st_dev == info->st_dev));
-}
-
-static bool unshare_file(const struct ph_backup_options *options, const char *path, const struct stat *info)
-{
-    struct ph_backup_path part;
-    struct ph_backup_file file;
-    const int fd = ph_backup_owner_open((struct ph_backup_owner){0}, path);
-    if (fd < 0) {
-        return false;
-    }
-    bool is_done = ph_backup_join(&part, NULL, options->directory, "segments", "new") == PH_OK;
-    if (is_done) {
-        (void)unlink(part.text);
-        is_done = (ph_backup_clone(fd, part.text) ||
-                   ((uint64_t)info->st_size < usable_bytes(options->directory, FOR_UNSHARING) &&
-                    ph_backup_copy_from(fd, path, part.text, options->bytes_per_second, false, &file, NULL) ==
-                        PH_OK)) &&
-                  rename(part.text, path) == 0;
-        (void)unlink(part.text);
-    }
-    close(fd);
-    return is_done;
-}
-
-uint64_t ph_backup_unshare(const struct ph_backup_options *options)
-{
-    struct ph_backup_path path;
-    struct dirent **entries = NULL;
-    const int count = ph_backup_join(&path, NULL, options->directory, "segments") == PH_OK
-                          ? scandir(path.text, &entries, NULL, alphasort)
-                          : 0;
-    uint64_t left = 0;
-    for (int i = 0; i < count; i++) {
-        const char *name = entries[i]->d_name;
-        struct stat info;
-        if (ph_backup_join(&path, NULL, "segments", name) == PH_OK && ph_backup_is_shared(path.text) &&
-            ph_backup_join(&path, NULL, options->directory, "segments", name) == PH_OK &&
-            lstat(path.text, &info) == 0 && is_linked_to_store(options, name, &info) &&
-            !unshare_file(options, path.text, &info)) {
-            left += (uint64_t)info.st_size;
-        }
-        free(entries[i]);
-    }
-    free((void *)entries);
-    return left;
 }

@@ -4,8 +4,8 @@
  *
  * The database is copied first, and its rows say which segments belong to it. Each new segment is copied into the generation and
  * verified there. Only a full segment without damage then moves to the shared directory, so a damaged copy never replaces a good
- * one, and the next backup copies and verifies it again. The manifest marks a verified shared segment as "checked"; one that an
- * earlier release has copied is verified once.
+ * one, and the next backup copies and verifies it again. The manifest marks a verified shared segment as "checked"; one without
+ * that mark is verified once.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -78,23 +78,20 @@ static int save_database(const struct copying *c, const char *target)
     return result;
 }
 
-/* Lists the copy at PATH in the manifest, or a compressed file that it makes of it. */
+/* Compresses the copy at PATH, and lists the result in the manifest. */
 static int list_database(const struct copying *c, const char *path)
 {
-    const bool compresses = ph_backup_compresses(c->options);
-    const char *name = compresses ? PH_BACKUP_COMPRESSED : PH_BACKUP_DATABASE;
     struct ph_backup_path stored;
     struct ph_backup_path listed;
     struct ph_backup_file file = {0};
-    PH_TRY(ph_backup_join(&stored, c->err, c->options->directory, PH_BACKUP_UNFINISHED, name));
-    PH_TRY(ph_backup_join(&listed, c->err, "generations", c->counts->generation, name));
-    PH_TRY(compresses ? ph_backup_compress(c->options, path, stored.text, c->err) : PH_OK);
+    PH_TRY(
+        ph_backup_join(&stored, c->err, c->options->directory, PH_BACKUP_UNFINISHED, PH_BACKUP_COMPRESSED));
+    PH_TRY(ph_backup_join(&listed, c->err, "generations", c->counts->generation, PH_BACKUP_COMPRESSED));
+    PH_TRY(ph_backup_compress(c->options, path, stored.text, c->err));
     PH_TRY(ph_backup_digest(stored.text, c->options->bytes_per_second, &file, c->err));
     json_t *entry = add_file(c, listed.text, PH_BACKUP_DATABASE, &file, true);
-    if (compresses) {
-        json_object_set_new(entry, "expanded_bytes",
-                            json_integer((json_int_t)ph_sqlite_snapshot_bytes(c->records.database)));
-    }
+    json_object_set_new(entry, "expanded_bytes",
+                        json_integer((json_int_t)ph_sqlite_snapshot_bytes(c->records.database)));
     return PH_OK;
 }
 
@@ -152,6 +149,20 @@ static void name_shared(struct ph_backup_segment *segment, const uint8_t header[
                    (unsigned long long)made_us);
 }
 
+/* Reports whether the shared file of SEGMENT is a hard link that the server can write through. SOURCE describes the store's file.
+ * A link to a store that a restore has set aside is recognized by its owner. */
+static bool is_linked_to_store(const struct copying *c, const struct ph_backup_segment *segment,
+                               const struct stat *source)
+{
+    struct ph_backup_path path;
+    struct stat info;
+    return c->options->working_copy == NULL &&
+           ph_backup_join(&path, NULL, c->options->directory, segment->shared) == PH_OK &&
+           lstat(path.text, &info) == 0 && info.st_nlink > 1 &&
+           ((c->owner.uid != 0 && info.st_uid == c->owner.uid) ||
+            (info.st_ino == source->st_ino && info.st_dev == source->st_dev));
+}
+
 static void use_known(const struct copying *c, struct ph_backup_segment *segment)
 {
     const json_t *entry = json_object_get(c->known, segment->shared);
@@ -195,7 +206,9 @@ static int choose_segment(const struct ph_snapshot_row *row, void *ctx)
         note_missing(c, segment.number);
     } else if (state != PH_SEGMENT_ACTIVE && state != PH_SEGMENT_OUTPUT) {
         name_shared(&segment, header);
-        use_known(c, &segment);
+        if (!is_linked_to_store(c, &segment, &info)) {
+            use_known(c, &segment);
+        }
     }
     c->bytes_to_copy += segment.path[0] == '\0' ? (uint64_t)info.st_size : 0;
     ph_array_push(&c->records.segments, segment);
@@ -337,5 +350,5 @@ int ph_backup_add_store(const struct ph_backup_options *options, const json_t *b
     json_decref(damaged);
     json_decref(c.known);
     ph_backup_records_fini(&c.records);
-    return result == PH_OK && ph_backup_compresses(options) ? remove_uncompressed(&c) : result;
+    return result == PH_OK ? remove_uncompressed(&c) : result;
 }

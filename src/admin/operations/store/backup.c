@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Supports a command that makes a backup, and makes one in this process for a mirror or for a command of an earlier release. */
+/* Supports a command that makes a backup, and makes one in this process for a mirror. */
 #include "admin/operations/store/backup.h"
 #include "admin/health/backup_state.h"
 #include "base/json.h"
@@ -144,15 +144,6 @@ int ph_admin_back_up(const struct ph_admin *admin, const struct ph_admin_backup 
     return result;
 }
 
-static int make(struct ph_operation *op, const char *path, unsigned keep, const json_t *site)
-{
-    struct ph_backup_counts counts;
-    const struct ph_admin_backup backup = {path, keep, ph_op_flag(op, "incremental"), site};
-    const int result = ph_admin_back_up(op->admin, &backup, &counts, op->err);
-    json_object_update_new(op->result, ph_backup_state_result(&counts, site));
-    return result;
-}
-
 /* Holds the segments, and returns what a command needs to save the store. */
 static int begin_snapshot(struct ph_operation *op, const json_t *site)
 {
@@ -192,22 +183,12 @@ int ph_op_backup(struct ph_operation *op)
                        "a keyspace is backed up by a command, not by the server: run "
                        "`posthouse backup DIRECTORY --keep NUMBER` on one server");
     }
-    struct ph_bytes directory = {0};
-    int result = ph_op_text(op, "directory", &directory);
-    if (result != PH_OK) {
-        return result;
+    if (!ph_op_flag(op, "snapshot")) {
+        return ph_fail(op->err, PH_EINVALID, "the server writes no backup: run `posthouse backup DIRECTORY`");
     }
-    const char *path = ph_arena_strdup(&op->arena, directory);
-    if (path[0] != '/' || strlen(path) != directory.len) {
-        return ph_fail(op->err, PH_EINVALID, "expected the absolute path of a directory");
-    }
-    unsigned keep = 0;
     json_t *site = NULL;
-    result = ph_op_number_or(op, "keep", 0, PH_BACKUP_KEEP_MAX, &keep);
-    result = result == PH_OK ? read_site(op, &site) : result;
-    if (result == PH_OK) {
-        result = ph_op_flag(op, "snapshot") ? begin_snapshot(op, site) : make(op, path, keep, site);
-    }
+    int result = read_site(op, &site);
+    result = result == PH_OK ? begin_snapshot(op, site) : result;
     json_decref(site);
     return result;
 }

@@ -91,12 +91,6 @@ void ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
         ph_terminal_printf(stderr, "posthouse: warning: " PH_BACKUP_UNREADABLE "\n",
                            ph_json_text(result, "unreadable"));
     }
-    if (ph_json_number(result, "linked_bytes") > 0) {
-        fputs(
-            "posthouse: warning: some segments of the backup are still hard links to the store's, so the server "
-            "can change them: free space on this file system, or move the backups to another\n",
-            stderr);
-    }
 }
 
 void ph_cli_backup_print_made(const struct ph_cli_call *call, const char *directory, json_t *result)

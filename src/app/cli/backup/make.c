@@ -3,8 +3,7 @@
  * The backup of a whole SQLite store. The command writes it, so the server needs no access to the backup directory.
  *
  * The server only holds its segments while the connection lasts, and describes the store. The command reads the store's files
- * itself, with the rights of their owner: a response on the admin socket would be spooled on the store's disk. A server of an
- * earlier release ignores the request for that, and writes the generation itself.
+ * itself, with the rights of their owner: a response on the admin socket would be spooled on the store's disk.
  */
 #include <errno.h>
 #include <grp.h>
@@ -208,15 +207,7 @@ int ph_cli_backup_make(const struct ph_cli_call *call, const struct ph_config *c
     run.options.directory = ph_json_text(run.arguments, "directory");
     result = result == PH_OK ? open_store(&run) : result;
     result = result == PH_OK ? ask_for_snapshot(&run) : result;
-    const json_t *snapshot = json_object_get(run.answer, "snapshot");
-    if (result == PH_OK && snapshot != NULL) {
-        result = back_up(&run, snapshot);
-    } else if (result == PH_OK) {
-        ph_terminal_printf(stderr, "posthouse: warning: the running server is an older version, and has %s\n",
-                           json_object_get(run.answer, "omitted") == NULL ? "saved only the store"
-                                                                          : "written the backup itself");
-        ph_cli_backup_print(call, run.answer);
-    }
+    result = result == PH_OK ? back_up(&run, json_object_get(run.answer, "snapshot")) : result;
     ph_site_reader_close(&run.store);
     json_decref(run.answer);
     json_decref(run.arguments);

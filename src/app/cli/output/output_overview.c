@@ -12,13 +12,9 @@ static void print_member(FILE *out, const json_t *item, const char *key)
     (void)fputc('\n', out);
 }
 
-/* A server of 0.2.0 sends none. */
 static void print_details(FILE *out, const json_t *item)
 {
     const json_t *servers = json_object_get(item, "servers");
-    if (ph_json_text(item, "since") == NULL) {
-        return;
-    }
     ph_terminal_printf(out, "          %s Since %s", ph_json_text_or_empty(item, "remedy"),
                        ph_json_text(item, "since"));
     for (size_t i = 0; i < json_array_size(servers); i++) {

@@ -175,8 +175,7 @@ static int take_plan_item(void *ctx, json_t *item, struct ph_error *err)
     }
     const struct ph_op_declaration *operation = ph_op_declaration(adds_user(item) ? "user add" : name);
     if (operation == NULL) {
-        return ph_fail(err, PH_EUNAVAILABLE,
-                       "the server is of another release, and has the operation %.60s: restart it", name);
+        return ph_fail(err, PH_EBUG, "the server's plan has the unknown operation %.60s", name);
     }
     describe(item, operation);
     json_array_append(apply->steps, item);

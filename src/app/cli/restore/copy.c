@@ -21,11 +21,14 @@
 #include "app/cli/transfer/remote.h"
 #include "app/command/terminal.h"
 #include "app/storage/layers.h"
+#include "app/storage/upgrade.h"
 #include "base/local.h"
 
 /* ---- Releasing a copy ---- */
 
-static int release_store(const struct ph_config *config, const char *target, struct ph_error *err)
+/* Opening the store converts it. */
+static int release_store(const struct ph_config *config, const char *target, bool is_copy,
+                         struct ph_error *err)
 {
     struct ph_side_store side;
     struct ph_error cause = {0};
@@ -34,8 +37,9 @@ static int release_store(const struct ph_config *config, const char *target, str
         return result;
     }
     ph_channel_enter(side.channel);
-    result = ph_copy_release(ph_channel_admin(side.channel),
-                             &(struct ph_copy_release){.warn = ph_cli_pass_warn}, &cause);
+    result = is_copy ? ph_copy_release(ph_channel_admin(side.channel),
+                                       &(struct ph_copy_release){.warn = ph_cli_pass_warn}, &cause)
+                     : PH_OK;
     ph_channel_leave(side.channel);
     ph_side_store_close(&side);
     return result == PH_OK || result == PH_ENOTFOUND
@@ -45,20 +49,21 @@ static int release_store(const struct ph_config *config, const char *target, str
 
 /* With --to there is no configuration, and the release depends on none. */
 int ph_cli_restore_release(const char *target, const char *generation, struct ph_master_key *key,
-                           struct ph_error *err)
+                           const struct ph_restore_conversion *conversion, struct ph_error *err)
 {
-    if (!ph_backup_needs_release(target, generation)) {
+    const bool is_copy = ph_backup_needs_release(target, generation);
+    if (!is_copy && !conversion->is_old) {
         return PH_OK;
     }
-    struct ph_config *defaults = NULL;
-    struct ph_buf problems = PH_BUF(PH_CONFIG_PROBLEMS_MAX);
+    PH_TRY(ph_app_upgrade_begin_copy(target, conversion->level, err));
+    PH_LOCAL(ph_config_free) struct ph_config *defaults = NULL;
+    PH_LOCAL_BUF(problems, PH_CONFIG_PROBLEMS_MAX);
     int result = ph_config_load(&(struct ph_config_source){.path = "/dev/null"}, &defaults, &problems, err);
     if (result == PH_OK) {
-        result = release_store(&(struct ph_config){.root = defaults->root, .master_key = key}, target, err);
+        result = release_store(&(struct ph_config){.root = defaults->root, .master_key = key}, target,
+                               is_copy, err);
     }
-    ph_config_free(&defaults);
-    ph_buf_fini(&problems);
-    return result == PH_OK ? ph_backup_note_release(target, generation, err) : result;
+    return result == PH_OK && is_copy ? ph_backup_note_release(target, generation, err) : result;
 }
 
 /* ---- Filling a keyspace ---- */
@@ -67,6 +72,7 @@ struct filling {
     const struct ph_cli_call *call;
     const struct ph_config *config;
     struct ph_backup_counts *counts;
+    unsigned level; /* as in struct ph_restore_conversion */
     char *unpacked; /* the temporary store's directory */
     struct ph_side_store side;
     struct ph_cli_pass pass;
@@ -84,7 +90,9 @@ static int unpack(struct filling *f, int data_dir)
     }
     const unsigned flags =
         ph_cli_has(f->call, PH_CLI_ACCEPT_INCOMPLETE) ? PH_BACKUP_STORE_ONLY | PH_BACKUP_ACCEPTS_DAMAGE : 0;
-    return ph_backup_restore(f->call->words[0], f->counts->generation, f->unpacked, flags, f->counts, f->err);
+    PH_TRY(
+        ph_backup_restore(f->call->words[0], f->counts->generation, f->unpacked, flags, f->counts, f->err));
+    return ph_app_upgrade_begin_copy(f->unpacked, f->level, f->err);
 }
 
 static int open_source(struct filling *f)
@@ -158,12 +166,13 @@ static int fill(struct filling *f, int data_dir)
     return result;
 }
 
-int ph_cli_restore_keyspace(const struct ph_cli_call *call, const struct ph_config *config,
+int ph_cli_restore_keyspace(const struct ph_cli_call *call, const struct ph_config *config, unsigned level,
                             struct ph_backup_counts *counts, struct ph_error *err)
 {
     struct filling f = {.call = call,
                         .config = config,
                         .counts = counts,
+                        .level = level,
                         .unpacked = ph_layers_path(config, "unpacked-backup"),
                         .err = err};
     ph_cli_pass_init(&f.pass, call);

@@ -7,12 +7,16 @@
 #include "app/setup/key_file.h"
 #include "base/local.h"
 #include "task/backup/backup.h"
+#include "upgrade/config.h"
 
 struct ph_config *ph_restore_present_config(const struct ph_cli_call *call)
 {
-    const struct ph_config_source source = {.path = ph_cli_config_path(call),
-                                            .overrides = call->overrides,
-                                            .override_count = call->override_count};
+    PH_LOCAL(ph_upgrade_config_fini) struct ph_upgrade_config file = {0};
+    if (ph_upgrade_config_read(ph_cli_config_path(call), false, &file, &(struct ph_error){0}) != PH_OK) {
+        return NULL;
+    }
+    const struct ph_config_source source = {ph_cli_config_path(call), call->overrides, call->override_count,
+                                            ph_buf_view(&file.text)};
     PH_LOCAL_BUF(problems, PH_CONFIG_PROBLEMS_MAX);
     struct ph_config *config = NULL;
     if (ph_config_load(&source, &config, &problems, &(struct ph_error){0}) == PH_OK) {

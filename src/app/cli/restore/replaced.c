@@ -545,7 +545,7 @@ int ph_restore_check_needs(const struct ph_restore_end *end, struct ph_error *er
     return ph_backup_check_restore(end->call->words[0], end->generation, end->target, &needs, err);
 }
 
-/* A store that only another release can open is still restored, unless something must be written to it. */
+/* A store that cannot be opened is still restored, unless something must be written to it. */
 static int run(struct ending *e)
 {
     find_directories(e);

@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -42,10 +41,12 @@ struct restore {
     struct ph_backup_bad_files damage; /* that --accept-incomplete has accepted */
     bool is_dry_run;
     struct ph_restore_key key;
+    struct ph_restore_conversion conversion;
     json_t *site;             /* NULL: the generation has none, or it is not wanted */
     struct ph_config *config; /* NULL with --to */
     const char *target;
     bool lacks_config;       /* the machine has no configuration file */
+    bool has_old_text;       /* its file is the backup's, as it was before the conversion */
     bool is_in_place;        /* the site's files return to their paths */
     char root[PATH_MAX];     /* where they go otherwise */
     bool has_old_store;      /* which --force moves aside */
@@ -72,29 +73,22 @@ static bool is_cassandra(const struct restore *r)
 /* Loads TEXT, with the call's overrides. Returns an exit code. */
 static int load_text(struct restore *r, struct ph_bytes text)
 {
-    char path[32];
-    const int fd = memfd_create("posthouse.yaml", MFD_CLOEXEC);
-    int code = EX_OK;
-    if (fd < 0 || write(fd, text.ptr, text.len) != (ssize_t)text.len) {
-        (void)ph_fail_errno(&r->err, PH_EUNAVAILABLE, errno, "cannot read the backup's configuration");
-        code = ph_cli_report(r->call, &r->err);
-    } else {
-        struct ph_cli_call *call = ph_alloc(sizeof *call);
-        *call = *r->call;
-        (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-        call->options[PH_CLI_CONFIG] = true;
-        call->values[PH_CLI_CONFIG] = path;
-        code = ph_cli_load_config(call, &r->config);
-        free(call);
-    }
+    const int code = ph_cli_load_config_text(r->call, text.len > 0 ? text : PH_BYTES(""), &r->config);
     if (code == EX_CONFIG && !is_json(r)) {
         fputs("posthouse: the backup's configuration is not valid for this version; restore with --to\n",
               stderr);
     }
-    if (fd >= 0) {
-        close(fd);
-    }
     return code;
+}
+
+/* Loads the machine's file, which the restore may have to convert. Returns an exit code. */
+static int load_present(struct restore *r)
+{
+    PH_LOCAL(ph_upgrade_config_fini) struct ph_upgrade_config file = {0};
+    const bool is_old =
+        ph_upgrade_config_read(ph_cli_config_path(r->call), false, &file, &r->err) == PH_OK && file.differs;
+    return ph_cli_load_config_text(r->call, is_old ? ph_buf_view(&file.text) : (struct ph_bytes){0},
+                                   &r->config);
 }
 
 static bool has_content(const char *path, struct ph_bytes text)
@@ -120,7 +114,9 @@ static int choose_config(struct restore *r)
     struct stat info;
     r->lacks_config = lstat(path, &info) != 0 && errno == ENOENT;
     const bool has_config = ph_site_files_config(r->site, &text);
-    const bool replaces = !r->lacks_config && !has_content(path, ph_buf_view(&text));
+    const struct ph_upgrade_config *saved = &r->conversion.saved;
+    r->has_old_text = saved->differs && has_content(path, ph_buf_view(&saved->old_text));
+    const bool replaces = !r->lacks_config && !r->has_old_text && !has_content(path, ph_buf_view(&text));
     r->is_in_place = has_config && (!replaces || ph_cli_has(r->call, PH_CLI_FORCE));
     int code = r->is_in_place ? load_text(r, ph_buf_view(&text)) : EX_OK;
     /* A cluster's configuration replaces none: it would connect this server to that cluster. */
@@ -128,7 +124,7 @@ static int choose_config(struct restore *r)
         r->is_in_place = false;
         ph_config_free(&r->config);
     }
-    code = r->is_in_place ? code : ph_cli_load_config(r->call, &r->config);
+    code = r->is_in_place ? code : load_present(r);
     ph_buf_wipe(&text);
     if (code == EX_OK) {
         r->target = r->config->root->data_dir;
@@ -356,12 +352,37 @@ static int put_back(struct restore *r, int result)
         r->err.text);
 }
 
+/* Reports whether the target is the data_dir of the site, whose configuration is PRESENT. It need not exist yet. */
+static bool is_site_store(const struct restore *r, const struct ph_config *present)
+{
+    PH_LOCAL_HEAP char *data_dir = present == NULL ? NULL : realpath(present->root->data_dir, NULL);
+    PH_LOCAL_HEAP char *target = realpath(r->target, NULL);
+    return r->config != NULL || (data_dir != NULL && target != NULL && strcmp(data_dir, target) == 0) ||
+           (present != NULL && strcmp(present->root->data_dir, r->target) == 0);
+}
+
+/* Once the store is current, nothing shows that a file without removed keys is old. So the file that stays is converted first. */
+static int convert_config(struct restore *r)
+{
+    if (r->is_in_place && !r->has_old_text) {
+        ph_restore_report_saved(&r->conversion);
+        return PH_OK;
+    }
+    PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
+    if (present == NULL || !is_site_store(r, present)) {
+        return PH_OK;
+    }
+    const bool has_sqlite = present->root->store.engine == PH_CONFIG_ENGINE_SQLITE;
+    return ph_restore_convert_present(&r->conversion, has_sqlite ? r->target : NULL, &r->err);
+}
+
 static int unpack(struct restore *r)
 {
     PH_TRY(check_target(r));
     PH_TRY(check_moved(r));
     PH_TRY(check_needs(r));
     PH_TRY(check_generation(r));
+    PH_TRY(convert_config(r));
     PH_TRY(make_target(r));
     PH_TRY(r->has_old_store ? set_aside(r) : PH_OK);
     const int result = r->is_dry_run ? PH_OK : copy_generation(r);
@@ -389,10 +410,7 @@ static int end_restore(struct restore *r, bool is_resumed)
 static bool forget_store(const struct restore *r)
 {
     PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
-    PH_LOCAL_HEAP char *data_dir = present == NULL ? NULL : realpath(present->root->data_dir, NULL);
-    PH_LOCAL_HEAP char *target = realpath(r->target, NULL);
-    const bool is_site =
-        r->config != NULL || (data_dir != NULL && target != NULL && strcmp(data_dir, target) == 0);
+    const bool is_site = is_site_store(r, present);
     if (is_site) {
         ph_store_record_forget(ph_cli_config_path(r->call),
                                (r->config != NULL ? r->config : present)->root->data_dir);
@@ -435,7 +453,7 @@ static int restore_embedded(struct restore *r)
         result = ph_backup_mark_unfinished(r->target, r->generation, &r->err);
     }
     if (result == PH_OK && !r->is_dry_run) {
-        result = ph_cli_restore_release(r->target, r->generation, r->key.master, &r->err);
+        result = ph_cli_restore_release(r->target, r->generation, r->key.master, &r->conversion, &r->err);
         /* For a later restore on another machine. The backup may be read-only. */
         (void)!ph_issued_copy(r->target, r->directory, NULL);
     }
@@ -461,6 +479,7 @@ static int restore_cassandra(struct restore *r)
             "--keep-revocations and --keep-newer-mail need SQLite: a restore into a keyspace replaces no store");
     }
     PH_TRY(check_generation(r));
+    PH_TRY(convert_config(r));
     if (access(r->target, F_OK) != 0) {
         PH_TRY(ph_privileges_find(r->config, &r->owner, &r->err));
     }
@@ -468,7 +487,7 @@ static int restore_cassandra(struct restore *r)
     if (!r->is_dry_run) {
         struct ph_config config = *r->config;
         config.side_key = r->key.master;
-        PH_TRY(ph_cli_restore_keyspace(r->call, &config, &r->counts, &r->err));
+        PH_TRY(ph_cli_restore_keyspace(r->call, &config, r->conversion.level, &r->counts, &r->err));
     }
     ph_restore_warn_of_unknown_access(r->report);
     return restore_site(r, false);
@@ -477,6 +496,7 @@ static int restore_cassandra(struct restore *r)
 /* Only the operator knows whether the cluster that the backup names is the one to restore into. Returns an exit code. */
 static int restore_cluster_config(struct restore *r)
 {
+    ph_restore_report_saved(&r->conversion);
     if (restore_site(r, false) != PH_OK) {
         return ph_cli_report(r->call, &r->err);
     }
@@ -544,6 +564,8 @@ static int run(struct restore *r)
     if (result == PH_OK && !r->is_store_only) {
         result = ph_backup_read_site(r->directory, r->generation, r->key.cipher, &r->site, &r->err);
     }
+    result =
+        result == PH_OK ? ph_restore_convert_saved(&r->conversion, r->generation, r->site, &r->err) : result;
     if (result != PH_OK) {
         return ph_cli_report(r->call, &r->err);
     }
@@ -577,11 +599,13 @@ int ph_cli_restore_whole(const struct ph_cli_call *call)
         .target = call->values[PH_CLI_TO],
         .report = json_pack("{s:[]}", "site_files"),
     };
+    r.conversion = (struct ph_restore_conversion){.call = call, .report = r.report};
     const int hold = ph_backup_hold(r.directory);
     const int code = run(&r);
     ph_backup_unhold(hold);
     ph_config_free(&r.config);
     ph_restore_key_fini(&r.key);
+    ph_upgrade_config_fini(&r.conversion.saved);
     json_decref(r.site);
     json_decref(r.report);
     return code;
