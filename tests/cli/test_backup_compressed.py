@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The compressed database that a generation has from compatibility_level 4 on."""
+"""The compressed database of a generation."""
 
 import contextlib
 import hashlib
@@ -16,18 +16,18 @@ import pytest
 
 from conftest import PASSWORD, SETTINGS, USER, Store
 from support.account import Account
-from support.backups import ask, generations, random_message, rewrite_manifest, tree
+from support.backups import generations, random_message, rewrite_manifest, tree
 from support.damage import flip
 from support.small_disk import SmallDisk
 
 COMPRESSED = "posthouse.db.zst"
-LEVEL_4 = SETTINGS | {"store": {"reserve_bytes": 0}}
+NO_RESERVE = SETTINGS | {"store": {"reserve_bytes": 0}}
 MESSAGES = [random_message(number, 2000) for number in range(2)]
 
 
 @pytest.fixture
 def site() -> Iterator[Store]:
-    with contextlib.closing(Store(settings=LEVEL_4)) as one:
+    with contextlib.closing(Store(settings=NO_RESERVE)) as one:
         one.add_alice().deliver(MESSAGES[0], USER)
         yield one
 
@@ -68,26 +68,6 @@ def test_the_database_is_a_zstd_file_that_the_manifest_describes(site: Store, ba
     assert (backups.with_name("restored") / "posthouse.db").stat().st_size >= len(database)
 
 
-def test_a_directory_has_generations_of_both_kinds(site: Store, backups: pathlib.Path) -> None:
-    site.cli("--set", "compatibility_level=3", "backup", backups)
-    site.start().deliver(MESSAGES[1], USER)
-    site.cli("backup", backups, "--keep", 3)
-    site.cli("--set", "compatibility_level=3", "backup", backups, "--keep", 3)
-    assert [path.name for one in generations(backups) for path in one.glob("*.db*")] == ["posthouse.db", COMPRESSED, "posthouse.db"]
-    site.cli("backup", backups, "--verify")
-    assert_restores(backups, generations(backups)[0], MESSAGES[:1])
-    assert_restores(backups, generations(backups)[1], MESSAGES)
-    assert site.json("backup", backups, "--keep", 1)["removed"] == 3
-    site.cli("backup", backups, "--verify")
-
-
-def test_the_server_compresses_its_own_backups(site: Store) -> None:
-    backups = site.data_dir / "backups"
-    assert ask(site.start(), "backup", directory=str(backups))["ok"]
-    assert expanded(generations(backups)[0]).startswith(b"SQLite format 3")
-    site.cli("backup", backups, "--verify")
-
-
 @pytest.mark.parametrize("selection", [[], ["--user", USER]], ids=["whole", "partial"])
 def test_a_user_is_restored(site: Store, backups: pathlib.Path, selection: list[str]) -> None:
     secret = b"Subject: zebrafinch\r\n\r\ntext\r\n"
@@ -101,7 +81,7 @@ def test_a_user_is_restored(site: Store, backups: pathlib.Path, selection: list[
 
 def test_an_encrypted_store(backups: pathlib.Path, tmp_path: pathlib.Path, site: Store) -> None:
     site.cli("key", "generate", tmp_path / "key")
-    settings = LEVEL_4 | {"store": {"encryption_key_file": str(tmp_path / "key")}}
+    settings = NO_RESERVE | {"store": {"encryption_key_file": str(tmp_path / "key")}}
     secret = b"Subject: zebrafinch\r\n\r\ntext\r\n"
     with contextlib.closing(Store(settings=settings)) as encrypted:
         encrypted.add_alice().deliver(secret, USER)

@@ -145,10 +145,9 @@ def test_the_command_reads_what_the_server_cannot(online: Store, tmp_path: pathl
     online.write_config()
     path = online.data_dir / "copies"
     online.cli("backup", path, "--keep", 2)
-    assert ask(online, "backup", directory=str(path), keep="2")["ok"]
-    by_command, by_server = (set(one["site_files"]) for one in online.json("backup", path, "--list"))
-    assert by_command - by_server == {str(secret)}
-    assert str(online.config_path) in by_server
+    [generation] = online.json("backup", path, "--list")
+    assert {str(secret), str(online.config_path)} <= set(generation["site_files"])
+    assert "writes no backup" in ask(online, "backup", directory=str(path), keep="2")["text"]
 
 
 @pytest.mark.unencrypted

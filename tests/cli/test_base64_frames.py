@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Attachments are stored decoded in a finalized SQLite store, and as release 65c5c32 stored them in any other."""
+"""Attachments are stored decoded in a SQLite store."""
 
 import base64
 import contextlib
@@ -9,12 +9,12 @@ import struct
 import pytest
 
 from support.account import Account
-from support.damage import flip, place_of, rows
+from support.damage import flip, place_of
 from support.imap import Client
 from support.posthouse import Server
 
 USER, PASSWORD = "alice@example.org", "a-long-password"
-ZSTD, BASE64 = 0x28, 0xB6
+BASE64 = 0xB6
 FRAME_BYTES, RECORD_HEADER_BYTES, TABLE_ENTRY_BYTES = 65536, 56, 8
 
 
@@ -47,7 +47,6 @@ def test_a_new_store_keeps_attachments_decoded_and_checked(tmp_path):
     with Server() as server:
         account = add_account(server)
         account.deliver(message(1))
-        assert b"already finalized" in server.cli("schema", "finalize").stdout
         assert encoding_of(server, 0) == BASE64
         assert place_of(server, "bodyContent", 0)[2] < len(attachment(1)) * 1.01
         account.assert_holds(message(1))
@@ -61,41 +60,9 @@ def test_a_new_store_keeps_attachments_decoded_and_checked(tmp_path):
         server.cli("backup", tmp_path / "backups")
         with contextlib.closing(Server()) as restored:
             restored.cli("restore", tmp_path / "backups")
-            assert rows(restored, "PRAGMA user_version") == [(7,)]
             Account(restored.start(), USER, PASSWORD).assert_holds(message(1))
 
         server.cli("check", "--full")
         path, offset, length = place_of(server, "bodyContent", 0)
         flip(path, offset + length // 2)
         assert server.cli("check", "--full", check=False).returncode != 0
-
-
-def test_finalizing_a_missing_store_fails():
-    with contextlib.closing(Server()) as server:
-        refused = server.cli("schema", "finalize", check=False)
-        assert refused.returncode != 0
-        assert b"there is no store in" in refused.stderr
-        assert not (server.data_dir / "posthouse.db").exists()
-
-
-@pytest.mark.unencrypted
-def test_an_older_store_keeps_its_format_until_it_is_finalized():
-    with Server() as server:
-        account = add_account(server)
-        server.stop()
-        rows(server, "PRAGMA user_version = 5")
-        server.cli("schema", "upgrade")
-        server.start()
-        account.deliver(message(1))
-        assert b"run `posthouse schema finalize`" in server.cli("schema", "check").stderr
-        assert server.cli("schema", "finalize", check=False).returncode != 0
-        server.stop()
-        assert rows(server, "PRAGMA user_version") == [(5,)]
-
-        assert b"finalized: 0.1.0 can no longer open it" in server.cli("schema", "finalize").stdout
-        assert rows(server, "PRAGMA user_version") == [(7,)]
-        assert b"finalize" not in server.cli("schema", "check").stderr
-        server.start()
-        account.deliver(message(2))
-        assert [encoding_of(server, 0), encoding_of(server, 1)] == [ZSTD, BASE64]
-        account.assert_holds(message(1), message(2))

@@ -181,7 +181,7 @@ def test_no_resolver(online, names):
     assert notes["dns"] == ["no DNS server answered the query for mx.example.org"]
 
 
-def test_a_store_of_an_older_schema(offline):
+def test_a_store_that_has_lost_a_table(offline):
     offline.start()
     offline.add_alice()
     offline.stop()

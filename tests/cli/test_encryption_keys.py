@@ -15,7 +15,7 @@ from support.dns import NameServer
 from support.encryption import Key, refusal, use_key, with_key
 from support.store_migration import ALICE, DOMAIN, PASSWORD, letter, store
 
-COMMANDS = [("serve",), ("user", "list"), ("check", "--repair"), ("schema", "upgrade"), ("key", "list")]
+COMMANDS = [("serve",), ("user", "list"), ("check", "--repair"), ("key", "list")]
 
 
 @pytest.fixture
@@ -82,7 +82,6 @@ def test_generate_writes_a_private_file_and_replaces_none(offline, tmp_path):
 
 def test_a_wrong_or_missing_key_stops_everything_and_changes_nothing(stack, key, other):
     server = filled(stack, key)
-    assert sql(server, "PRAGMA user_version") == [(11,)]  # earlier releases refuse it
     use_key(server, None)
     assert_refused(server, key.fingerprint, "store.encryption_key_file")
     use_key(server, other)
@@ -192,7 +191,7 @@ def test_doctor_reports_the_key_and_its_place(stack, key, other, tmp_path):
         assert f"encrypted with the key {key.fingerprint}" in problems()
 
 
-def test_a_value_is_bound_to_its_row_once_0_2_0_is_locked_out(stack, key):
+def test_a_value_is_bound_to_its_row(stack, key):
     def stored_script(name):
         server.cli("sieve", "put", ALICE, name, stdin=f"# {name}\r\n".encode())
         return sql(server, "SELECT value FROM annotation WHERE key = ?", f"/content/{name}")[0][0]
@@ -204,11 +203,3 @@ def test_a_value_is_bound_to_its_row_once_0_2_0_is_locked_out(stack, key):
     server = filled(stack, key)
     stored_script("target")
     assert b"annotation.value is damaged" in read_in_another_row(stored_script("new")).stderr
-
-    sql(server, "PRAGMA user_version = 8")
-    assert read_in_another_row(stored_script("old")).stdout == b"# old\r\n"
-    check = server.cli("schema", "check")
-    assert b"not bound to their rows" in check.stdout + check.stderr
-    assert b"0.2.0 and earlier releases can no longer open it" in server.cli("schema", "finalize").stdout
-    assert server.cli("sieve", "get", ALICE, "old").stdout == b"# old\r\n"
-    assert b"damaged" in read_in_another_row(stored_script("finalized")).stderr

@@ -157,9 +157,6 @@ def test_an_encrypted_store_loses_the_ciphertext(tmp_path):
 def test_the_manual_lists_the_free_text_that_encryption_and_erasure_leave(tmp_path):
     with serving(rounds=1, **encryption.with_key(encryption.Key(tmp_path / "key"))) as site:
         server, name, reason = site.server, markers.new_marker(), markers.new_marker()
-        server.stop()
-        server.cli("schema", "finalize")
-        server.start()
         server.cli("user", "set", site.ann.user, "--display-name", name)
         server.cli("hold", "add", site.cy.user, "--reason", reason)
         assert markers.in_directory(server.data_dir, name, reason) == []
@@ -197,7 +194,6 @@ def test_held_mail_stays_even_with_force():
     with serving(rounds=1) as site:
         server = site.server
         server.stop()
-        server.cli("schema", "finalize")
         server.cli("hold", "add", site.cy.user, "--reason", "audit")
         server.cli("account", "export", site.cy.user)
         server.cli("mailbox", "clear", site.cy.user, "INBOX", "--yes")

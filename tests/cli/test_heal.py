@@ -19,7 +19,6 @@ from support.encryption import Key, with_key
 from support.mirror import Machine, pair, queue_one, relaying
 from support.problems import repairing
 from support.process import until
-from support.releases import THIRD, release_binary
 from support.smtp_sink import Sink
 from support.store_migration import ALICE, BOB, DOMAIN, PASSWORD, imap, letter
 
@@ -356,23 +355,6 @@ def test_the_primary_shows_damage_that_its_mirror_cannot_heal_and_refuses_other_
     assert not primary.events("content-replaced")
     assert offer(first, text)[0] == 200
     assert mail(primary) == [(first, text), (second, other)]
-
-
-@pytest.mark.long
-def test_a_mirror_heals_from_a_released_primary(stack):
-    primary, mirror = pair(stack)
-    primary.stop()
-    shutil.rmtree(primary.data_dir)
-    primary.binary = release_binary(THIRD)
-    mirror.token_path.write_bytes(primary.start().cli("token", "create", "standby", "--scope", "mirror").stdout)
-    fill(primary, KINDS)
-    mirror.run("mirror")
-    mirror.catch_up()
-    wanted = mail(mirror)
-    damage(mirror, 0, 3)
-    mirror.cli("check", "--full", check=False)
-    until(lambda: len(mirror.events("content-replaced")) == 2)
-    assert mail(mirror) == wanted
 
 
 # ---- Promotion ----

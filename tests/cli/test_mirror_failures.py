@@ -15,7 +15,6 @@ from support.account import Account
 from support.mirror import Machine, Relay, pair, queue_one, relaying
 from support.problems import assert_cleared, assert_reported
 from support.process import until
-from support.releases import THIRD, release_binary
 from support.small_disk import SmallDisk
 from support.store_migration import ALICE, BOB, DOMAIN, PASSWORD, imap, letter
 
@@ -34,11 +33,9 @@ def database(machine):
     return contextlib.closing(sqlite3.connect(machine.data_dir / "posthouse.db"))
 
 
-def machines(stack, released=None):
+def machines(stack):
     """Returns a primary with two users, its mirror, the relay between them, and alice's app password."""
     primary, mirror = (stack.enter_context(contextlib.closing(Machine())) for _ in range(2))
-    if released is not None:
-        (primary if released == "primary" else mirror).binary = release_binary(THIRD)
     primary.write_config()
     relay = stack.enter_context(contextlib.closing(Relay(primary, mirror)))
     mirror.token_path.write_bytes(primary.start().cli("token", "create", "standby", "--scope", "mirror").stdout)
@@ -157,9 +154,8 @@ def assert_one_account_each(server, app_password, may_be_removed=False):
 
 
 @pytest.mark.parametrize("change", [rename, rename_and_add, remove_and_add, move_and_recreate])
-@pytest.mark.parametrize("released", [None, pytest.param("primary", marks=pytest.mark.long)])
-def test_a_promotion_at_any_request_gives_each_person_one_account(stack, tmp_path, change, released):
-    primary, mirror, relay, app_password = machines(stack, released)
+def test_a_promotion_at_any_request_gives_each_person_one_account(stack, tmp_path, change):
+    primary, mirror, relay, app_password = machines(stack)
     change(primary)
     states = states_of_a_pass(mirror, relay, tmp_path)
     assert len(states) >= 2
@@ -315,11 +311,9 @@ def swap_data(primary, other):
     other.with_name("swap").rename(other)
 
 
-@pytest.mark.parametrize(
-    ("has_noticed", "released"), [(True, None), (False, None), pytest.param(True, "primary", marks=pytest.mark.long)]
-)
-def test_a_primary_that_went_back_is_not_followed_after_its_journal_has_expired(stack, has_noticed, released):
-    primary, mirror, _, _ = machines(stack, released)
+@pytest.mark.parametrize("has_noticed", [True, False])
+def test_a_primary_that_went_back_is_not_followed_after_its_journal_has_expired(stack, has_noticed):
+    primary, mirror, _, _ = machines(stack)
     other = primary.directory / "snapshot"
     primary.stop()
     shutil.copytree(primary.data_dir, other, ignore=shutil.ignore_patterns("reserve"))

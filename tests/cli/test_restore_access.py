@@ -284,21 +284,6 @@ def test_without_the_replaced_store_the_restore_says_that_it_cannot_know(site, r
     assert (works(site, ANN), tokens(site)) == (True, ["ci"])
 
 
-@pytest.mark.unencrypted
-def test_a_hold_that_the_store_refuses_is_not_claimed(site):
-    site.add(ANN)
-    site.server.stop()
-    with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as database:
-        database.execute("PRAGMA user_version = 5")
-    backup(site)
-    site.run("schema", "finalize")
-    hold = place(site, ANN)
-    code, report, _ = attempt(site, KEEP)
-    [entry] = report["access"]
-    assert (code, entry["kept"], [one["id"] for one in report["dropped_holds"]]) == (65, False, [hold])
-    assert "schema finalize" in entry["error"]
-
-
 @pytest.mark.peer
 def test_no_server_starts_until_the_revocations_are_kept(site):
     site.run("token", "create", "ci", "--scope", "all")

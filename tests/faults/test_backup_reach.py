@@ -53,7 +53,7 @@ def server():
 
 @pytest.fixture
 def on_empty_disk(directory):
-    """Hard links are replaced only while a fifth of the file system is free, and the machine's own may have less."""
+    """A backup leaves a part of the file system free, and the machine's own may have less."""
     with contextlib.closing(SmallDisk(directory.parent, 256 << 20)) as disk:
         disk.path.chmod(0o755)
         with unprivileged_server(disk.prefix, data_dir=str(directory.with_name("data"))) as one:
@@ -208,13 +208,16 @@ def test_a_backup_leaves_space_for_mail(on_small_disk):
         server.deliver(b"Subject: still accepted\r\n\r\ntext\r\n", USER)
 
 
-def test_hard_links_stay_while_space_is_short(on_small_disk):
+def test_no_generation_is_made_of_hard_links_while_space_is_short(on_small_disk):
     server, disk, directory = on_small_disk
     server.cli("backup", directory, "--keep", 1)
     shared = link_segments(disk.path / "data", disk.path / "backups")
-    leave_free(disk, 6 << 20)
-    assert b"still hard links" in server.cli("backup", directory, "--keep", 1).stderr
-    assert all(path.stat().st_nlink == 2 for path in shared)
+    leave_free(disk, 3 << 20)
+    refused = server.cli("backup", directory, "--keep", 1, check=False)
+    assert refused.returncode == 75 and b"store's file system" in refused.stderr
+    disk.filler.unlink()
+    server.cli("backup", directory, "--keep", 1)
+    assert all(path.stat().st_nlink == 1 for path in shared)
 
 
 def test_a_full_disk_is_explained_and_linked_segments_are_not_compacted(on_small_disk):

@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queued mail in the SQLite store: backups, checks, damage, the schema version, and a large backlog."""
+"""Queued mail in the SQLite store: backups, checks, damage, and a large backlog."""
 
 import contextlib
 import json
-import sqlite3
 
 import pytest
 from sending import USER, letter, submit
 
 from support.damage import change, flip, rows
-from support.encryption import stored_version
 from support.metrics import metrics_of
 from support.outbound_ledger import queued, wait_until_sent
 from support.posthouse import Server
@@ -27,11 +25,8 @@ def sink(make_sink):
 
 @pytest.fixture
 def stopped(make_sender, sink):
-    """A stopped server with three deferred messages in a store that is not finalized, and a relay that now accepts mail."""
+    """A stopped server with three deferred messages, and a relay that now accepts mail."""
     server = make_sender(relay=sink.address)
-    server.stop()
-    rows(server, f"PRAGMA user_version = {stored_version(5)}")
-    server.start()
     for subject in SUBJECTS:
         submit(server, ["bob@example.net"], letter(subject))
     until(lambda: [message["attempts"] for message in queued(server)] == [1, 1, 1])
@@ -49,45 +44,13 @@ def findings(server, *options):
     return [(one["kind"], one["state"]) for one in json.loads(server.cli("--json", "check", *options, check=False).stdout)]
 
 
-def schema_version(server):
-    return rows(server, "PRAGMA user_version")[0][0]
-
-
 @pytest.mark.unencrypted
 def test_queued_content_is_referenced_until_it_is_sent(stopped, sink):
     assert findings(stopped, "--full", "--repair") == []
-    assert schema_version(stopped) == 6
-    stopped.cli("schema", "upgrade")
-    assert schema_version(stopped) == 6
     send_all(stopped, sink, SUBJECTS)
     wait_until_sent(stopped)
     stopped.stop()
     assert rows(stopped, "SELECT (SELECT count(*) FROM blobs), sum(live) FROM segments") == [(0, 0)]
-    assert schema_version(stopped) == 5
-
-
-@pytest.mark.unencrypted
-def test_the_queue_keeps_the_version_of_a_finalized_store(stopped, sink):
-    stopped.cli("schema", "finalize")
-    send_all(stopped, sink, SUBJECTS)
-    submit(stopped, ["bob@example.net"], letter("fourth"))
-    sink.wait(len(SUBJECTS) + 1)
-    wait_until_sent(stopped)
-    stopped.stop()
-    assert schema_version(stopped) == 7
-
-
-@pytest.mark.unencrypted
-def test_a_store_without_the_table_gets_it_and_keeps_its_version(make_sender, sink):
-    server = make_sender(relay=sink.address)
-    server.stop()
-    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db")) as database:
-        database.execute("DROP TABLE outboundQueue")
-        database.execute("PRAGMA user_version = 5")
-    server.cli("schema", "check")
-    assert queued(server.start()) == []
-    server.stop()
-    assert schema_version(server) == 5
 
 
 def test_a_backup_holds_queued_mail(stopped, sink, tmp_path):
@@ -96,7 +59,7 @@ def test_a_backup_holds_queued_mail(stopped, sink, tmp_path):
     stopped.cli("backup", "--verify", tmp_path / "backups")
     with contextlib.closing(Server(settings={"outbound": stopped.config["outbound"]})) as restored:
         restored.cli("restore", tmp_path / "backups")
-        assert queued(restored) == listed and schema_version(restored) == stored_version(6)
+        assert queued(restored) == listed
         assert findings(restored, "--full") == []
         send_all(restored, sink, SUBJECTS)
 

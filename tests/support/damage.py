@@ -51,3 +51,10 @@ def flip(path, offset):
         octet = file.read(1)[0]
         file.seek(offset)
         file.write(bytes([octet ^ 4]))
+
+
+def make_old(server, script=""):
+    """Runs SCRIPT on the stopped server's store, and gives it a format that needs `schema upgrade`."""
+    is_encrypted = rows(server, "SELECT 1 FROM sqlite_master WHERE name = 'encrypted'")
+    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db")) as connection:
+        connection.executescript(f"{script}; DROP VIEW IF EXISTS encrypted; PRAGMA user_version = {11 if is_encrypted else 7}")

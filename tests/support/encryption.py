@@ -14,7 +14,7 @@ from typing import Any
 from support import markers
 from support.account import Account
 from support.mirror import relaying
-from support.posthouse import IS_ENCRYPTED, Server
+from support.posthouse import Server
 from support.store_migration import ALICE, DOMAIN, PASSWORD, imap
 
 
@@ -27,11 +27,6 @@ class Key:
         self.fingerprint = hashlib.sha256(b"posthouse master key" + self.bytes).hexdigest()[:16]
         path.touch(0o600)
         path.write_text(self.bytes.hex() + "\n")
-
-
-def stored_version(unencrypted: int) -> int:
-    """The schema version that a test server's store has where an unencrypted one has this. Encryption locks out all earlier releases."""
-    return 11 if IS_ENCRYPTED else unencrypted
 
 
 def with_key(key: Key | None, settings: dict[str, Any] | None = None) -> dict[str, Any]:

@@ -76,8 +76,8 @@ def test_recent_is_written_without_a_shutdown(server):
 def test_the_mail_of_an_older_store_is_not_recent(server):
     add(server, 3)
     server.stop()
-    with damage.database(server) as database:
-        database.execute("DROP TABLE recentUid")
+    damage.make_old(server, "DROP TABLE recentUid")
+    server.cli("schema", "upgrade")
     server.start()
     add(server, 1)
     server.restart()

@@ -9,6 +9,7 @@ import sqlite3
 import pytest
 
 from support.account import Account
+from support.damage import make_old
 from support.jmap import Jmap
 from support.jmap_index import (
     await_index,
@@ -58,9 +59,9 @@ def test_changes_of_filtered_queries(account):
 def test_a_store_without_the_index_gets_one(account):
     import_old_mail(account, 30)
     account.server.stop()
-    with contextlib.closing(sqlite3.connect(account.server.data_dir / "posthouse.db")) as database:
-        database.executescript("DROP TRIGGER emailIndex_added; DROP TRIGGER emailIndex_removed; "
-                               "DROP TABLE emailIndex; DROP TABLE emailIndexState")
+    make_old(account.server, "DROP TRIGGER emailIndex_added; DROP TRIGGER emailIndex_removed; "
+                             "DROP TABLE emailIndex; DROP TABLE emailIndexState")
+    account.server.cli("schema", "upgrade")
     account.server.start()
     with client_of(account) as jmap:
         assert jmap.call("Email/query", limit=5)["ids"] == scanned(jmap, {"limit": 5})["ids"]

@@ -82,9 +82,11 @@ int ph_sqlite_schema_create(struct ph_sqlite_connection *connection, const struc
 /* Reads the format, which is 0 for a file without tables. PH_EINVALID: the file is not ours, or its format is above ours. */
 int ph_sqlite_schema_format(struct ph_sqlite_connection *connection, int64_t *out_format,
                             struct ph_error *err) PH_MUST_USE;
-/* Fails like ph_sqlite_check_format. */
+/* PH_ENOTFOUND: the file has no tables yet. PH_EINVALID: it has another format, or its upgrade is unfinished. */
 int ph_sqlite_schema_check(struct ph_sqlite_connection *connection, bool is_upgrading,
                            struct ph_error *err) PH_MUST_USE;
+/* PH_EINVALID: a table, index or trigger is missing. */
+int ph_sqlite_schema_check_objects(struct ph_sqlite_connection *connection, struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_schema_key_row(struct ph_sqlite_connection *connection, struct ph_db_key_row *out_row,
                              struct ph_error *err) PH_MUST_USE;
 /* Reads whether the store was created with the separator '/'. */

@@ -286,7 +286,8 @@ int ph_sqlite_check_format(const char *directory, struct ph_error *err)
 {
     PH_LOCAL(ph_sqlite_disconnect) struct ph_sqlite_connection connection = {0};
     PH_TRY(ph_sqlite_peek(&connection, directory, err));
-    return ph_sqlite_schema_check(&connection, false, err);
+    PH_TRY(ph_sqlite_schema_check(&connection, false, err));
+    return ph_sqlite_schema_check_objects(&connection, err);
 }
 
 int ph_sqlite_separator(const char *directory, bool *out_is_slash, struct ph_error *err)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who may open a store of SQLite, and which: its lock, files that are not ours, older schemas, restored ones. */
+/* Who may open a store of SQLite, and which: its lock, files that are not ours, other formats, restored ones. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -68,7 +68,10 @@ static void a_file_that_is_not_ours_is_refused(void **state)
         int class;
         const char *words;
     } cases[] = {
-        {"PRAGMA user_version = 1000", NULL, PH_EINVALID, "schema version 1000"},
+        {"INSERT INTO settings VALUES ('upgrade', '0 bound')", NULL, PH_EINVALID,
+         "is unfinished: run `posthouse schema upgrade`"},
+        {"PRAGMA user_version = 11", NULL, PH_EINVALID, "run `posthouse schema upgrade`"},
+        {"PRAGMA user_version = 1000", NULL, PH_EINVALID, "install a newer Posthouse"},
         {"PRAGMA application_id = 1", NULL, PH_EINVALID, "not a Posthouse database"},
         {NULL,
          "This is a letter, not a database. It is long enough to be looked at as one, though: more than a "
@@ -88,89 +91,6 @@ static void a_file_that_is_not_ours_is_refused(void **state)
     assert_int_equal(unlink(path), 0);
     struct ph_error err = {0};
     assert_int_equal(f->store.engine->open(&f->store, &err), PH_OK);
-}
-
-/* As version 1 had them. */
-static const char first_schema[] =
-    "DROP TABLE imapUidTable; DROP TABLE messageIdTable; "
-    "DROP TABLE subscription; DROP TABLE taskprogress; DROP TABLE annotation; "
-    "DROP TABLE aclv2; DROP TABLE UserMailboxACL; PRAGMA user_version = 1;"
-    "CREATE TABLE imapUidTable ("
-    "messageId BLOB NOT NULL, mailboxId BLOB NOT NULL, uid INTEGER, modSeq INTEGER, threadId BLOB, "
-    "flagAnswered INTEGER, flagDeleted INTEGER, flagDraft INTEGER, flagFlagged INTEGER, flagRecent INTEGER, "
-    "flagSeen INTEGER, flagUser INTEGER, userFlags TEXT, internalDate INTEGER, save_date INTEGER, "
-    "bodyStartOctet INTEGER, fullContentOctets INTEGER, headerContent BLOB, bodyContent BLOB, "
-    "PRIMARY KEY (messageId, mailboxId)) WITHOUT ROWID;"
-    "CREATE TABLE messageIdTable ("
-    "mailboxId BLOB NOT NULL, uid INTEGER NOT NULL, messageId BLOB NOT NULL, modSeq INTEGER, threadId BLOB, "
-    "flagAnswered INTEGER, flagDeleted INTEGER, flagDraft INTEGER, flagFlagged INTEGER, flagRecent INTEGER, "
-    "flagSeen INTEGER, flagUser INTEGER, userFlags TEXT, internalDate INTEGER, save_date INTEGER, "
-    "bodyStartOctet INTEGER, fullContentOctets INTEGER, headerContent BLOB, bodyContent BLOB, "
-    "PRIMARY KEY (mailboxId, uid)) WITHOUT ROWID;"
-    "INSERT INTO messageIdTable (mailboxId, uid, messageId, modSeq, fullContentOctets) "
-    "VALUES (zeroblob(16), 7, zeroblob(16), 3, 42)";
-
-static void count_lacking(const char *text, const char *statement, void *ctx)
-{
-    (void)text;
-    assert_true(strncmp(statement, "ALTER TABLE ", 12) == 0 || strncmp(statement, "CREATE TABLE ", 13) == 0 ||
-                strncmp(statement, "PRAGMA user_version = ", 22) == 0);
-    ++*(unsigned *)ctx;
-}
-
-static void a_store_of_an_older_schema_is_upgraded_when_told(void **state)
-{
-    struct fixture *f = *state;
-    struct ph_error err = {0};
-    unsigned lacking = 0;
-    char path[128];
-    snprintf(path, sizeof path, "%s/posthouse.db", f->store.directory);
-    assert_int_equal(ph_sqlite_schema_work(f->store.directory, true, count_lacking, &lacking, &err),
-                     PH_EBUSY);
-    ph_db_close(&f->store.db);
-    spoil(path, first_schema, NULL);
-    assert_int_equal(f->store.engine->open(&f->store, &err), PH_EINVALID);
-    assert_non_null(strstr(err.text, "ALTER TABLE imapUidTable ADD COLUMN envelope BLOB"));
-    assert_non_null(strstr(err.text, "schema upgrade"));
-    assert_int_equal(ph_sqlite_schema_work(f->store.directory, false, count_lacking, &lacking, &err), PH_OK);
-    assert_int_equal(lacking, 12);
-    /* Half of it was done before. */
-    spoil(path, "ALTER TABLE imapUidTable ADD COLUMN envelope BLOB", NULL);
-    lacking = 0;
-    assert_int_equal(ph_sqlite_schema_work(f->store.directory, true, count_lacking, &lacking, &err), PH_OK);
-    assert_int_equal(lacking, 11);
-    assert_int_equal(ph_sqlite_schema_work(f->store.directory, false, count_lacking, &lacking, &err), PH_OK);
-    assert_int_equal(lacking, 11);
-    assert_int_equal(f->store.engine->open(&f->store, &err), PH_OK);
-    struct ph_rows *rows;
-    const struct ph_uuid none = {{0}};
-    int64_t size = 0;
-    struct ph_bytes envelope;
-    assert_int_equal(ph_db_query(f->store.db, &rows, &err, PH_STMT_MESSAGE_ID_ROWS_SUMMARY,
-                                 ph_uuid_value(&none), ph_i64(1), ph_i64(9)),
-                     PH_OK);
-    assert_int_equal(ph_rows_next(rows, &err), 1);
-    assert_true(ph_row_i64(rows, 4, &size));
-    assert_int_equal(size, 42);
-    assert_false(ph_row_bytes(rows, 8, &envelope));
-    ph_rows_end(&rows);
-}
-
-static unsigned count_triggers(const struct fixture *f, const char *condition)
-{
-    char path[128];
-    char sql[160];
-    snprintf(path, sizeof path, "%s/posthouse.db", f->store.directory);
-    snprintf(sql, sizeof sql, "SELECT count(*) FROM sqlite_master WHERE type = 'trigger' AND %s", condition);
-    sqlite3 *handle = NULL;
-    sqlite3_stmt *stmt = NULL;
-    assert_int_equal(sqlite3_open_v2(path, &handle, SQLITE_OPEN_READWRITE, NULL), SQLITE_OK);
-    assert_int_equal(sqlite3_prepare_v2(handle, sql, -1, &stmt, NULL), SQLITE_OK);
-    assert_int_equal(sqlite3_step(stmt), SQLITE_ROW);
-    unsigned count = (unsigned)sqlite3_column_int(stmt, 0);
-    sqlite3_finalize(stmt);
-    sqlite3_close(handle);
-    return count;
 }
 
 /* Of the mailbox whose id is the octet ID. */
@@ -226,29 +146,6 @@ static void numbers_of_a_restored_store_were_never_given(void **state)
     assert_int_equal(f->store.engine->open(&f->store, &err), PH_OK);
 }
 
-static void triggers_of_an_older_program_become_ours(void **state)
-{
-    struct fixture *f = *state;
-    static const char own[] = "name = 'messageV3_content' AND sql LIKE '%DELETE FROM blobs%'";
-    char path[128];
-    snprintf(path, sizeof path, "%s/posthouse.db", f->store.directory);
-    ph_db_close(&f->store.db);
-    unsigned all = count_triggers(f, "1");
-    assert_int_equal(count_triggers(f, own), 1);
-    spoil(path,
-          "DROP TRIGGER messageV3_content; DROP TRIGGER blobs_moved;"
-          "CREATE TRIGGER messageV3_content AFTER DELETE ON messageV3 BEGIN SELECT 1; END;"
-          "CREATE TRIGGER blobs_added AFTER INSERT ON blobs BEGIN SELECT 1; END",
-          NULL);
-    assert_int_equal(count_triggers(f, own), 0);
-    struct ph_error err = {0};
-    assert_int_equal(f->store.engine->open(&f->store, &err), PH_OK);
-    ph_db_close(&f->store.db);
-    assert_int_equal(count_triggers(f, own), 1);
-    assert_int_equal(count_triggers(f, "1"), all);
-    assert_int_equal(f->store.engine->open(&f->store, &err), PH_OK);
-}
-
 static void a_directory_that_cannot_be_made_says_why(void **state)
 {
     struct fixture *f = *state;
@@ -286,12 +183,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-        TEST(a_second_opening_is_told_who_has_it),
-        TEST(a_file_that_is_not_ours_is_refused),
-        TEST(a_store_of_an_older_schema_is_upgraded_when_told),
-        TEST(numbers_of_a_restored_store_were_never_given),
-        TEST(triggers_of_an_older_program_become_ours),
-        TEST(a_directory_that_cannot_be_made_says_why),
+        TEST(a_second_opening_is_told_who_has_it),          TEST(a_file_that_is_not_ours_is_refused),
+        TEST(numbers_of_a_restored_store_were_never_given), TEST(a_directory_that_cannot_be_made_says_why),
         cmocka_unit_test(page_sizes_are_as_asked_and_stay),
 #undef TEST
     };

@@ -131,6 +131,27 @@ int ph_sqlite_schema_check(struct ph_sqlite_connection *connection, bool is_upgr
                : ph_fail(err, PH_EINVALID, "the upgrade of the store is unfinished: " PH_DB_UPGRADE_ADVICE);
 }
 
+int ph_sqlite_schema_check_objects(struct ph_sqlite_connection *connection, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+        struct ph_bytes rest = ph_bytes_str(tables[i] + strlen("CREATE "));
+        const struct ph_bytes first = ph_bytes_next_word(&rest);
+        const struct ph_bytes kind =
+            ph_bytes_eq(first, PH_BYTES("UNIQUE")) ? ph_bytes_next_word(&rest) : first;
+        const char *name = ph_arena_strdup(&arena, ph_bytes_next_word(&rest));
+        int64_t count = 0;
+        PH_TRY(ph_sqlite_read_number(
+            connection, ph_arena_printf(&arena, "SELECT count(*) FROM sqlite_master WHERE name = '%s'", name),
+            &count, err));
+        if (count == 0) {
+            return ph_fail(err, PH_EINVALID, "the store has lost the %s %s: restore a backup",
+                           ph_arena_strdup(&arena, kind), name);
+        }
+    }
+    return PH_OK;
+}
+
 int ph_sqlite_schema(struct ph_sqlite_connection *connection, const struct ph_sqlite_options *options,
                      struct ph_error *err)
 {

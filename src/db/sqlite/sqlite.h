@@ -42,13 +42,13 @@ int ph_sqlite_restored(const char *path, const char *directory, uint64_t age_s,
 /* ---- The schema of a store that is not open ---- */
 
 /* Checks that the existing store in DIRECTORY can be opened. A server may have it open. PH_ENOTFOUND: it has no tables yet.
- * PH_EINVALID: it has another format (db/format.h), or its upgrade is unfinished. */
+ * PH_EINVALID: it has another format (db/format.h), its upgrade is unfinished, or a part of its schema is missing. */
 int ph_sqlite_check_format(const char *directory, struct ph_error *err) PH_MUST_USE;
 
 /* Reads whether the existing store in DIRECTORY was created with the separator '/'. A server may have it open. */
 int ph_sqlite_separator(const char *directory, bool *out_is_slash, struct ph_error *err) PH_MUST_USE;
 
-/* Reads the key row of the existing store in DIRECTORY. Fails like ph_sqlite_check_format. */
+/* Reads the key row of the existing store in DIRECTORY. PH_ENOTFOUND: it has no tables yet. PH_EINVALID: it cannot be opened. */
 int ph_sqlite_key_row(const char *directory, struct ph_db_key_row *out_row, struct ph_error *err) PH_MUST_USE;
 
 /* Makes closing DB skip the checkpoint, because its write-ahead log may belong to another state of the database. */

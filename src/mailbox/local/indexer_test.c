@@ -181,22 +181,6 @@ static void a_damaged_block_is_made_again(void **state)
     renew(f);
 }
 
-static void a_store_without_it_or_its_triggers_begins_anew(void **state)
-{
-    struct ph_test_view *f = *state;
-    static const char *const losses[] = {
-        "DROP TRIGGER mailboxindex_changed; UPDATE messageIdTable SET flagSeen = 1",
-        "DROP TABLE mailboxindex",
-    };
-    for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++) {
-        renew(f);
-        run_sql(f, losses[i]);
-        ph_test_mail_restart(&f->mail);
-        assert_int_equal(assert_as_rows(f), MESSAGES);
-    }
-    renew(f);
-}
-
 /* The first block's being filled changes a message of the second, which has been read by then. */
 static void what_changes_meanwhile_stays_loose(void **state)
 {
@@ -218,7 +202,6 @@ int main(void)
         TEST(only_who_wants_sizes_reads_for_old_rows),
         TEST(uids_may_lie_far_apart),
         TEST(a_damaged_block_is_made_again),
-        TEST(a_store_without_it_or_its_triggers_begins_anew),
         TEST(what_changes_meanwhile_stays_loose),
     };
 #undef TEST

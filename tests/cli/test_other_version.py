@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Commands between an upgrade and the restart. tests/compatibility/test_going_back.py repeats this with real releases."""
+"""Commands that meet a running server of another version."""
 
 import concurrent.futures
 import json
@@ -25,10 +25,12 @@ def answer_once(listener: socket.socket, version: str) -> bytes:
         ("0.1.0", "user remove alice@example.org --dry-run", False),
         ("0.1.0", "token create one --scope read --domain example.org", False),
         ("0.1.0", "drain", True),
-        ("10.0.0", "user list", True),
+        ("0.1.0", "backup /nonexistent", False),
+        ("10.0.0", "user list", False),
+        ("10.0.0", "drain", True),
     ],
 )
-def test_an_older_server_gets_no_request_that_it_could_misread(offline, version, command, is_sent):
+def test_a_server_of_another_version_gets_no_request_that_it_could_misread(offline, version, command, is_sent):
     with socket.socket(socket.AF_UNIX) as listener, concurrent.futures.ThreadPoolExecutor() as pool:
         listener.bind(str(offline.data_dir / "admin.sock"))
         listener.listen()
@@ -37,4 +39,4 @@ def test_an_older_server_gets_no_request_that_it_could_misread(offline, version,
         result = offline.cli(*command.split(), check=False)
         assert bool(request.result()) == is_sent
     assert result.returncode == (0 if is_sent else 69), result.stderr
-    assert is_sent or b"the running server is version 0.1.0" in result.stderr
+    assert is_sent or f"the running server is version {version}".encode() in result.stderr
