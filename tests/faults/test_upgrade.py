@@ -136,6 +136,7 @@ def test_root_leaves_the_files_to_the_servers_user(old):
 
 
 def test_the_record_of_the_store_survives_and_an_older_state_needs_schema_restored(empty):
+    empty.domain_add("example.org")
     empty.start().stop()
     make_old(empty)
     snapshot = shutil.copytree(empty.data_dir, empty.directory / "snapshot")
@@ -166,8 +167,8 @@ def test_a_kill_at_any_sync_is_continued_by_the_next_run(old, recorded):
     old.cli("schema", "upgrade")
     wanted, stages = outcome(old), set()
     # strace counts each call and each thread on its own. With -f, the kills also hit the thread that commits the steps.
-    for call, options in (("fsync", []), ("fdatasync", []), ("fdatasync", ["-f"])):
-        for number in itertools.count(1):
+    for call, options in (("pwrite64", []), ("fsync", []), ("fdatasync", []), ("fdatasync", ["-f"])):
+        for number in (1, 20) if call == "pwrite64" else itertools.count(1):
             reset(old, recorded)
             kill = [program("strace"), *options, "-o", os.devnull, "-e", f"trace={call}", "-e", f"inject={call}:signal=KILL:when={number}"]
             run = subprocess.run([*kill, old.binary, "--config", old.config_path, "schema", "upgrade"], capture_output=True)
@@ -200,8 +201,8 @@ def test_a_full_disk_is_continued_by_the_next_run(old, recorded):
             old.cli("schema", "upgrade")
             old.cli("check", "--full")
             old.prefix = []
-            shutil.rmtree(old.data_dir)
-            shutil.copytree(disk.path, old.data_dir)
+            shutil.copy(disk.path / "posthouse.db", old.data_dir)
+        (old.data_dir / "posthouse.db-wal").unlink(missing_ok=True)
         assert outcome(old) == wanted, free_bytes
     assert failures >= 3
 
