@@ -158,6 +158,9 @@ static void add_recipient(struct run *run, unsigned number)
     const bool is_routed = (run->message->marks & PH_QUEUE_ROUTED) != 0;
     struct ph_error err = {0};
     unsigned index = 0;
+    if (recipient->result.state == PH_QUEUE_CANCELED) {
+        return;
+    }
     int result = ph_deliveries_check_local(delivery->shared, recipient->address, &err);
     const bool stays = run->item != NULL && result == PH_ENOTFOUND;
     if (is_routed ? stays || (result == PH_OK && has_route(delivery, recipient->address))

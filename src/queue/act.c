@@ -34,9 +34,31 @@ static void hold(struct ph_queue_message *message, enum ph_queue_action action)
     message->is_held = true;
 }
 
-int ph_queue_record_act(struct ph_queue_message *message, enum ph_queue_action action, uint64_t now_us,
+bool ph_queue_recipient_is_selected(const struct ph_queue_recipient *recipient, struct ph_bytes pattern)
+{
+    const char *text =
+        ph_bytes_starts(pattern, PH_BYTES("@")) ? strrchr(recipient->address, '@') : recipient->address;
+    return recipient->result.state == PH_QUEUE_PENDING && text != NULL &&
+           ph_bytes_ieq(pattern, ph_bytes_str(text));
+}
+
+/* Returns how many recipients it has canceled. */
+static unsigned cancel_recipients(struct ph_queue_message *message, struct ph_bytes pattern)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        if (ph_queue_recipient_is_selected(&message->recipients[i], pattern)) {
+            message->recipients[i].result = ph_queue_result_deleted();
+            count++;
+        }
+    }
+    return count;
+}
+
+int ph_queue_record_act(struct ph_queue_message *message, struct ph_queue_change change, uint64_t now_us,
                         struct ph_error *err)
 {
+    const enum ph_queue_action action = change.action;
     if (action == PH_QUEUE_CANCEL && has_sent(message)) {
         return ph_fail(err, PH_ECONFLICT, "the message has already been sent to a recipient");
     }
@@ -52,22 +74,48 @@ int ph_queue_record_act(struct ph_queue_message *message, enum ph_queue_action a
         message->marks &= ~(unsigned)PH_QUEUE_DELEGATED;
         message->not_before_us = message->not_before_us > now_us ? message->not_before_us : now_us;
         message->next_attempt_us = message->not_before_us;
+    } else if (action == PH_QUEUE_DELETE_RECIPIENTS) {
+        (void)cancel_recipients(message, change.pattern);
     } else if (action == PH_QUEUE_HOLD || action > PH_QUEUE_CANCEL) {
         hold(message, action);
     }
     return PH_OK;
 }
 
+/* Needs the lock. The runner reads the recipients of a taken message without it. */
+static int delete_recipients(struct ph_queue *queue, struct ph_queue_item *item, struct ph_bytes pattern,
+                             struct ph_error *err)
+{
+    if (item->is_removed) {
+        return ph_queue_fail_not_found(&item->message.id, err);
+    }
+    if (item->is_taken) {
+        return ph_fail(err, PH_EBUSY, "the message is being sent; try again");
+    }
+    item->pending -= cancel_recipients(&item->message, pattern);
+    if (item->pending == 0) {
+        item->is_deleted = true;
+        ph_queue_remove(queue, item);
+    } else {
+        ph_queue_changed(queue, item, true);
+    }
+    return PH_OK;
+}
+
 /* Needs the lock. */
-static int apply(struct ph_queue *queue, struct ph_queue_item *item, enum ph_queue_action action,
+static int apply(struct ph_queue *queue, struct ph_queue_item *item, struct ph_queue_change change,
                  struct ph_error *err)
 {
+    const enum ph_queue_action action = change.action;
+    if (action == PH_QUEUE_DELETE_RECIPIENTS) {
+        return delete_recipients(queue, item, change.pattern, err);
+    }
     if (item->is_deleted && (action == PH_QUEUE_DELETE || action == PH_QUEUE_CANCEL) &&
         !has_sent(&item->message)) {
         return PH_OK; /* repeated while the removal is being written */
     }
     struct ph_queue_message message = ph_queue_item_state(item);
-    PH_TRY(ph_queue_record_act(&message, action, ph_real_us(queue->options.clock), err));
+    PH_TRY(ph_queue_record_act(&message, change, ph_real_us(queue->options.clock), err));
     if (item->is_removed) {
         return ph_queue_fail_not_found(&message.id, err);
     }
@@ -105,7 +153,7 @@ static void end_pending(void *ctx, int result)
 }
 
 static void act_in_memory(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
-                          enum ph_queue_action action, int *out_results, struct ph_error *err)
+                          struct ph_queue_change change, int *out_results, struct ph_error *err)
 {
     const bool is_owner = queue->journal->ops->is_owner(queue->journal);
     struct pending *pendings = ph_alloc((count + 1) * sizeof *pendings);
@@ -122,7 +170,7 @@ static void act_in_memory(struct ph_queue *queue, const struct ph_uuid *ids, siz
             out_results[i] =
                 ph_fail(err, PH_EUNAVAILABLE, "this server cannot confirm that it still owns the message");
         } else {
-            out_results[i] = apply(queue, item, action, err);
+            out_results[i] = apply(queue, item, change, err);
             awaited += out_results[i] == PH_OK && ph_queue_await(item, true, end_pending, &pendings[i]);
         }
     }
@@ -143,9 +191,9 @@ static void act_in_memory(struct ph_queue *queue, const struct ph_uuid *ids, siz
 }
 
 void ph_queue_act_each_owned(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
-                             enum ph_queue_action action, int *out_results, struct ph_error *err)
+                             struct ph_queue_change change, int *out_results, struct ph_error *err)
 {
-    act_in_memory(queue, ids, count, action, out_results, err);
+    act_in_memory(queue, ids, count, change, out_results, err);
     for (size_t i = 0; i < count; i++) {
         if (out_results[i] == ELSEWHERE) {
             out_results[i] = ph_queue_fail_not_found(&ids[i], err);
@@ -153,29 +201,29 @@ void ph_queue_act_each_owned(struct ph_queue *queue, const struct ph_uuid *ids, 
     }
 }
 
-int ph_queue_act_owned(struct ph_queue *queue, const struct ph_uuid *id, enum ph_queue_action action,
+int ph_queue_act_owned(struct ph_queue *queue, const struct ph_uuid *id, struct ph_queue_change change,
                        struct ph_error *err)
 {
     int result = PH_OK;
-    ph_queue_act_each_owned(queue, id, 1, action, &result, err);
+    ph_queue_act_each_owned(queue, id, 1, change, &result, err);
     return result;
 }
 
 /* Passes the messages that are not in memory to the journal. */
 static void act_elsewhere(struct ph_journal *journal, const struct ph_uuid *ids, size_t count,
-                          enum ph_queue_action action, int *results, struct ph_error *err)
+                          struct ph_queue_change change, int *results, struct ph_error *err)
 {
     PH_LOCAL_HEAP PH_ARRAY(struct ph_uuid) others = {0};
     for (size_t i = 0; i < count; i++) {
         if (results[i] == ELSEWHERE && journal->ops->act_each == NULL) {
-            results[i] = journal->ops->act(journal, &ids[i], action, err);
+            results[i] = journal->ops->act(journal, &ids[i], change, err);
         } else if (results[i] == ELSEWHERE) {
             ph_array_push(&others, ids[i]);
         }
     }
     if (others.count > 0) {
         PH_LOCAL_HEAP int *other_results = ph_zalloc(others.count * sizeof *other_results);
-        journal->ops->act_each(journal, others.items, others.count, action, other_results, err);
+        journal->ops->act_each(journal, others.items, others.count, change, other_results, err);
         for (size_t i = 0, next = 0; i < count; i++) {
             if (results[i] == ELSEWHERE) {
                 results[i] = other_results[next++];
@@ -184,14 +232,28 @@ static void act_elsewhere(struct ph_journal *journal, const struct ph_uuid *ids,
     }
 }
 
-void ph_queue_act_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
-                       enum ph_queue_action action, int *out_results, struct ph_error *err)
+static void change_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
+                        struct ph_queue_change change, int *out_results, struct ph_error *err)
 {
     if (count > 1) {
         ph_queue_load_on_demand(queue);
     }
-    act_in_memory(queue, ids, count, action, out_results, err);
-    act_elsewhere(queue->journal, ids, count, action, out_results, err);
+    act_in_memory(queue, ids, count, change, out_results, err);
+    act_elsewhere(queue->journal, ids, count, change, out_results, err);
+}
+
+void ph_queue_act_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
+                       enum ph_queue_action action, int *out_results, struct ph_error *err)
+{
+    change_each(queue, ids, count, (struct ph_queue_change){.action = action}, out_results, err);
+}
+
+int ph_queue_delete_recipients(struct ph_queue *queue, const struct ph_uuid *id, struct ph_bytes pattern,
+                               struct ph_error *err)
+{
+    int result = PH_OK;
+    change_each(queue, id, 1, (struct ph_queue_change){PH_QUEUE_DELETE_RECIPIENTS, pattern}, &result, err);
+    return result;
 }
 
 int ph_queue_act(struct ph_queue *queue, const struct ph_uuid *id, enum ph_queue_action action,

@@ -28,6 +28,12 @@ enum { PH_JOURNAL_CHUNK_BYTES = 128 * 1024 };
 
 struct ph_journal;
 
+/* An action with its argument. */
+struct ph_queue_change {
+    enum ph_queue_action action;
+    struct ph_bytes pattern; /* of PH_QUEUE_DELETE_RECIPIENTS */
+};
+
 struct ph_journal_ops {
     /* Loads this server's messages with ph_queue_adopt and starts background work. Not called in a brief process. */
     int (*start)(struct ph_journal *journal, struct ph_error *err);
@@ -66,11 +72,11 @@ struct ph_journal_ops {
     int (*get)(struct ph_journal *journal, const struct ph_uuid *id, ph_journal_each *each, void *ctx,
                struct ph_error *err);
     /* As ph_queue_act, for a message that is not in this process's memory. */
-    int (*act)(struct ph_journal *journal, const struct ph_uuid *id, enum ph_queue_action action,
+    int (*act)(struct ph_journal *journal, const struct ph_uuid *id, struct ph_queue_change change,
                struct ph_error *err);
     /* The same for several messages, as ph_queue_act_each. If NULL, the queue calls act for each. */
     void (*act_each)(struct ph_journal *journal, const struct ph_uuid *ids, size_t count,
-                     enum ph_queue_action action, int *out_results, struct ph_error *err);
+                     struct ph_queue_change change, int *out_results, struct ph_error *err);
 };
 
 /* The first member of an engine's own struct. */
@@ -96,15 +102,15 @@ void ph_queue_drop_all(struct ph_queue *queue);
 
 struct ph_journal *ph_queue_journal(struct ph_queue *queue);
 
-/* Applies HOLD, RELEASE or RETRY to a decoded message, and only checks DELETE and CANCEL. Pure. Errors as ph_queue_act. */
-int ph_queue_record_act(struct ph_queue_message *message, enum ph_queue_action action, uint64_t now_us,
+/* Applies CHANGE to a decoded message, but only checks DELETE and CANCEL. Pure. Errors as ph_queue_act. */
+int ph_queue_record_act(struct ph_queue_message *message, struct ph_queue_change change, uint64_t now_us,
                         struct ph_error *err) PH_MUST_USE;
 
 /* Carries out a request from another process. Blocks until it is durable. PH_ENOTFOUND: not in this process's memory. */
-int ph_queue_act_owned(struct ph_queue *queue, const struct ph_uuid *id, enum ph_queue_action action,
+int ph_queue_act_owned(struct ph_queue *queue, const struct ph_uuid *id, struct ph_queue_change change,
                        struct ph_error *err) PH_MUST_USE;
 /* The same for several messages, with one wait. */
 void ph_queue_act_each_owned(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
-                             enum ph_queue_action action, int *out_results, struct ph_error *err);
+                             struct ph_queue_change change, int *out_results, struct ph_error *err);
 
 #endif

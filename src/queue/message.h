@@ -36,6 +36,12 @@ struct ph_queue_result {
     bool is_remote_reply; /* the reply is the remote server's, not a local reason */
 };
 
+/* Returns the result of a recipient that an administrator has deleted. */
+static inline struct ph_queue_result ph_queue_result_deleted(void)
+{
+    return (struct ph_queue_result){PH_QUEUE_CANCELED, "", "", "Deleted by an administrator", false};
+}
+
 struct ph_queue_recipient {
     const char *address;
     const char *original; /* ORCPT, with its type: "rfc822;user@example.org" */

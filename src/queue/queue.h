@@ -126,6 +126,7 @@ enum ph_queue_action {
     /* The site's holds bind a customer, and replace these two. They set PH_QUEUE_DELEGATED unless the message is held already. */
     PH_QUEUE_HOLD_DELEGATED,
     PH_QUEUE_HOLD_ACCOUNT_DELEGATED,
+    PH_QUEUE_DELETE_RECIPIENTS, /* only through ph_queue_delete_recipients */
     PH_QUEUE_ACTION_COUNT
 };
 
@@ -136,6 +137,13 @@ int ph_queue_act(struct ph_queue *queue, const struct ph_uuid *id, enum ph_queue
 /* The same for COUNT messages, which share their syncs. ERR describes one of the failures. */
 void ph_queue_act_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
                        enum ph_queue_action action, int *out_results, struct ph_error *err);
+
+/* Reports whether RECIPIENT is pending, and is the address or in the "@domain" that PATTERN names. */
+bool ph_queue_recipient_is_selected(const struct ph_queue_recipient *recipient, struct ph_bytes pattern);
+/* Cancels the recipients that PATTERN selects, without a bounce. The message stays for the others. Errors as ph_queue_act, but PH_EBUSY
+ * during the whole of an attempt. */
+int ph_queue_delete_recipients(struct ph_queue *queue, const struct ph_uuid *id, struct ph_bytes pattern,
+                               struct ph_error *err) PH_MUST_USE;
 
 /* It makes a limit on the bytes of held mail also bound the number of messages, each of which takes memory. */
 enum { PH_QUEUE_HELD_BYTES_MIN = 64 * 1024 };

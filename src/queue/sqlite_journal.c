@@ -148,7 +148,7 @@ static int delete_damaged(struct ph_db *db, const struct ph_log *log, const stru
 }
 
 /* A row is not in memory if the process is brief, if its record is damaged, or if the outcome of its plan was unknown. */
-static int act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_action action,
+static int act(struct ph_journal *base, const struct ph_uuid *id, struct ph_queue_change change,
                struct ph_error *err)
 {
     struct sqlite_journal *journal = (struct sqlite_journal *)base;
@@ -156,8 +156,8 @@ static int act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_
     pthread_mutex_lock(&journal->act_lock);
     int result = get(base, id, load_row, &load, err);
     if (result == PH_OK && load.adopted == PH_OK) {
-        result = ph_queue_act_owned(journal->queue, id, action, err);
-    } else if (result == PH_OK && action == PH_QUEUE_DELETE) {
+        result = ph_queue_act_owned(journal->queue, id, change, err);
+    } else if (result == PH_OK && change.action == PH_QUEUE_DELETE) {
         result = delete_damaged(journal->options->db, journal->options->log, id, err);
     } else if (result == PH_OK) {
         result = ph_fail(err, load.adopted, "%.200s; the message can only be deleted", load.reason.text);

@@ -311,6 +311,21 @@ def test_commands_work_when_no_server_runs(site, ending):
     assert [message.parsed["Subject"] for message in site.sink.messages()] == ["two"]
 
 
+@pytest.mark.parametrize("is_running", [True, False], ids=["through the owner", "without an owner"])
+def test_deleting_a_recipient_leaves_the_others(site, is_running):
+    first = site.server("first").start()
+    site.sink.start(*DEFER)
+    with smtplib.SMTP(*first.address("smtp"), local_hostname="client.example.org", timeout=60) as client:
+        client.sendmail(SENDER, [RECIPIENT, "eve@example.com"], letter("one"))
+    until(lambda: queued(first, "--state", "deferred"))
+    if not is_running:
+        first.stop()
+    site.server("shell").cli("queue", "delete", "--yes", "--recipient", RECIPIENT)
+    site.sink.start()
+    assert site.flush(first if is_running else first.start()) == ["one"]
+    assert [message.recipients for message in site.sink.messages()] == [["eve@example.com"]]
+
+
 def test_a_request_with_a_slow_clock_is_answered(site):
     first, second = site.server("first").start(), site.server("second")
     (message,) = site.defer(first, "one")

@@ -114,6 +114,23 @@ def test_hold_release_retry_and_delete(sender, sink, is_running):
     assert two not in ids(sender)
 
 
+@pytest.mark.parametrize(("is_running", "selection"), [(True, "--recipient=Bob@example.net"), (False, "--domain=example.net")])
+def test_deleting_a_recipient_leaves_the_others(sender, sink, is_running, selection):
+    one, _, three = ids(sender)
+    if not is_running:
+        sender.stop()
+    assert changed(sender, "delete", "--yes", selection) == 2
+    assert ids(sender) == ids(sender, "--domain", "example.com") == [one, three]
+    assert changed(sender, "delete", "--yes", selection) == 0
+    sink.start()
+    if not is_running:
+        sender.start()
+    sender.cli("queue", "retry", "--all")
+    until(lambda: ids(sender) == [])
+    assert sorted(address for message in sink.messages() for address in message.recipients) == ["dan@example.com", "eve@example.com"]
+    assert inbox(sender, USER) == []
+
+
 def test_more_messages_than_a_page(make_sender, sink):
     server = make_sender(relay=sink.address, outbound={"user_limit_per_hour": 1})
     with submission(server) as client:

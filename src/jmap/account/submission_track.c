@@ -71,6 +71,11 @@ static const char *delivered_of(const struct ph_queue_result *result)
     return result->state == PH_QUEUE_PENDING ? "queued" : "no";
 }
 
+static json_t *status_of(const struct ph_queue_result *result)
+{
+    return json_pack("{s:o, s:s}", "smtpReply", reply_of(result), "delivered", delivered_of(result));
+}
+
 int ph_submission_track(void *ctx, const struct ph_queue_message *message,
                         const struct ph_queue_outcome *outcomes, unsigned count, struct ph_error *err)
 {
@@ -84,9 +89,7 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
         if (result->state == PH_QUEUE_PENDING && result->status[0] == '5') {
             continue; /* a refusal, which is reported again as final once its bounce is stored */
         }
-        json_object_set_new(
-            statuses, message->recipients[outcomes[i].recipient].address,
-            json_pack("{s:o, s:s}", "smtpReply", reply_of(result), "delivered", delivered_of(result)));
+        json_object_set_new(statuses, message->recipients[outcomes[i].recipient].address, status_of(result));
     }
     const struct ph_submission_store *store = ctx;
     PH_LOCAL_ARENA(arena);
@@ -97,7 +100,15 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
 }
 
 int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_bytes user,
-                                 const struct ph_uuid *id, struct ph_error *err)
+                                 const struct ph_uuid *id, const char *const *addresses, unsigned count,
+                                 struct ph_error *err)
 {
-    return ph_submission_append(store, user, id, json_pack("{s:b}", "deleted", 1), NULL, err);
+    const struct ph_queue_result result = ph_queue_result_deleted();
+    json_auto_t *statuses = json_object();
+    for (unsigned i = 0; i < count; i++) {
+        json_object_set_new(statuses, addresses[i], status_of(&result));
+    }
+    return ph_submission_append(
+        store, user, id,
+        count == 0 ? json_pack("{s:b}", "deleted", 1) : json_pack("{s:O}", "status", statuses), NULL, err);
 }

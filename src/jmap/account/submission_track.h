@@ -35,8 +35,9 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
                         const struct ph_queue_outcome *outcomes, unsigned count,
                         struct ph_error *err) PH_MUST_USE;
 
-/* Records that an administrator deleted the message from the queue. */
+/* Records that an administrator deleted the COUNT recipients ADDRESSES from the queue, or with none the whole message. */
 int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_bytes user,
-                                 const struct ph_uuid *id, struct ph_error *err) PH_MUST_USE;
+                                 const struct ph_uuid *id, const char *const *addresses, unsigned count,
+                                 struct ph_error *err) PH_MUST_USE;
 
 #endif

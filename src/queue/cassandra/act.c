@@ -21,7 +21,7 @@ enum {
 struct acting {
     struct ph_lane_journal *journal;
     struct ph_uuid id;
-    enum ph_queue_action action;
+    struct ph_queue_change change;
     uint64_t deadline_ms;
     bool may_be_done; /* an earlier attempt may have taken effect */
     struct ph_lanes lanes;
@@ -73,14 +73,14 @@ static int change_record(const struct acting *acting, const struct ph_lane_messa
     struct ph_lane_journal *journal = acting->journal;
     struct ph_queue_snapshot snapshot = {0};
     int result = PH_OK;
-    if (acting->action != PH_QUEUE_DELETE) {
+    if (acting->change.action != PH_QUEUE_DELETE) {
         result = ph_queue_record_decode(message->record, &snapshot, err);
         if (result == PH_OK) {
-            result = ph_queue_record_act(&snapshot.message, acting->action,
+            result = ph_queue_record_act(&snapshot.message, acting->change,
                                          ph_real_us(journal->options->clock), err);
         }
     }
-    if (result == PH_OK && is_removal(acting->action)) {
+    if (result == PH_OK && is_removal(acting->change.action)) {
         const struct ph_uuid segment =
             ph_lane_segment(&message->owner, owner == NULL ? 0 : owner->last_segment);
         result = ph_lane_messages_delete(journal->db, &acting->id, 1, owner == NULL ? NULL : &segment, err);
@@ -185,7 +185,7 @@ static int await_answer(struct acting *acting, const struct ph_lane *owner, stru
 static int ask_owner(struct acting *acting, const struct ph_lane *owner, struct ph_error *err)
 {
     struct ph_lane_request request = {
-        .lane = owner->id, .action = acting->action, .count = 1, .messages = {acting->id}};
+        .lane = owner->id, .change = acting->change, .count = 1, .messages = {acting->id}};
     int result = await_answer(acting, owner, &request, err);
     if (result != PH_OK) {
         acting->may_be_done = true;
@@ -208,7 +208,7 @@ static int route(struct acting *acting, const struct ph_lane_message *message, s
     struct ph_lane_journal *journal = acting->journal;
     const bool is_own = is_own_lane(journal, &message->owner);
     if (is_own && !journal->options->is_brief) {
-        int result = ph_lane_act_here(journal, &acting->id, acting->action, err);
+        int result = ph_lane_act_here(journal, &acting->id, acting->change, err);
         return result == PH_ENOTFOUND ? AGAIN : result;
     }
     const struct ph_lane *owner = ph_lanes_find(&acting->lanes, &message->owner);
@@ -225,10 +225,10 @@ static int route(struct acting *acting, const struct ph_lane_message *message, s
 
 static int report_gone(const struct acting *acting, struct ph_error *err)
 {
-    if (!acting->may_be_done || !is_removal(acting->action)) {
+    if (!acting->may_be_done || !is_removal(acting->change.action)) {
         return ph_fail(err, PH_ENOTFOUND, "no such message in the queue");
     }
-    return acting->action == PH_QUEUE_DELETE
+    return acting->change.action == PH_QUEUE_DELETE
                ? PH_OK
                : ph_fail(err, PH_EUNKNOWN_OUTCOME,
                          "the message left the queue during a takeover and may have been sent");
@@ -253,7 +253,7 @@ static int attempt(struct acting *acting, struct ph_error *err)
     if (!message.exists) {
         PH_TRY(report_gone(acting, err));
     } else {
-        PH_TRY(acting->action == PH_QUEUE_DELETE ? PH_OK : check_record(&message, err));
+        PH_TRY(acting->change.action == PH_QUEUE_DELETE ? PH_OK : check_record(&message, err));
         if (ph_lanes_find(&acting->lanes, &message.owner) == NULL) {
             PH_TRY(ph_lanes_read(db, &acting->lanes, err)); /* the owner may be a new lane */
         }
@@ -262,11 +262,11 @@ static int attempt(struct acting *acting, struct ph_error *err)
     return PH_OK;
 }
 
-int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_action action,
+int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, struct ph_queue_change change,
                 struct ph_error *err)
 {
     struct ph_lane_journal *journal = (struct ph_lane_journal *)base;
-    struct acting acting = {journal, *id, action, ph_lane_now_ms() + PATIENCE_MS};
+    struct acting acting = {journal, *id, change, ph_lane_now_ms() + PATIENCE_MS};
     struct ph_error reason = {0};
     int result = ph_uuid_is_time(id) ? attempt(&acting, &reason) : report_gone(&acting, &reason);
     while (result == AGAIN && ph_lane_now_ms() < acting.deadline_ms) {
@@ -287,7 +287,7 @@ int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue
 static void ask_for_group(struct acting *acting, struct ph_lane_message *messages, size_t first, size_t count,
                           int *results, struct ph_error *err)
 {
-    struct ph_lane_request request = {.lane = messages[first].owner, .action = acting->action};
+    struct ph_lane_request request = {.lane = messages[first].owner, .change = acting->change};
     size_t places[PH_LANE_BATCH];
     for (size_t i = first; i < count && request.count < PH_LANE_BATCH; i++) {
         if (messages[i].exists && ph_uuid_eq(&messages[i].owner, &request.lane)) {
@@ -325,9 +325,9 @@ static void ask_owners(struct acting *acting, const struct ph_uuid *ids, size_t 
 }
 
 void ph_lane_act_each(struct ph_journal *base, const struct ph_uuid *ids, size_t count,
-                      enum ph_queue_action action, int *out_results, struct ph_error *err)
+                      struct ph_queue_change change, int *out_results, struct ph_error *err)
 {
-    struct acting acting = {.journal = (struct ph_lane_journal *)base, .action = action};
+    struct acting acting = {.journal = (struct ph_lane_journal *)base, .change = change};
     for (size_t i = 0; i < count; i++) {
         out_results[i] = AGAIN;
     }
@@ -337,7 +337,7 @@ void ph_lane_act_each(struct ph_journal *base, const struct ph_uuid *ids, size_t
     ph_array_fini(&acting.lanes.all);
     for (size_t i = 0; i < count; i++) {
         if (out_results[i] == AGAIN) {
-            out_results[i] = ph_lane_act(base, &ids[i], action, err);
+            out_results[i] = ph_lane_act(base, &ids[i], change, err);
         }
     }
 }

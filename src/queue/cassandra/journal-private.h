@@ -156,13 +156,13 @@ int ph_lane_get(struct ph_journal *base, const struct ph_uuid *id, ph_journal_ea
 
 int ph_lane_requests_step(void *ctx, struct ph_error *err);
 /* Acts on a message of this process's lane. */
-int ph_lane_act_here(struct ph_lane_journal *journal, const struct ph_uuid *id, enum ph_queue_action action,
+int ph_lane_act_here(struct ph_lane_journal *journal, const struct ph_uuid *id, struct ph_queue_change change,
                      struct ph_error *err) PH_MUST_USE;
 
 /* A request to the server of another lane. */
 struct ph_lane_request {
     struct ph_uuid lane;
-    enum ph_queue_action action;
+    struct ph_queue_change change;
     size_t count;
     struct ph_uuid messages[PH_LANE_BATCH];
     struct ph_uuid id;   /* set by ph_lane_request_post */
@@ -177,10 +177,10 @@ int ph_lane_request_post(struct ph_lane_journal *journal, struct ph_lane_request
 int ph_lane_request_poll(struct ph_lane_journal *journal, struct ph_lane_request *request,
                          struct ph_error *err) PH_MUST_USE;
 
-int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_action action,
+int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, struct ph_queue_change change,
                 struct ph_error *err);
 void ph_lane_act_each(struct ph_journal *base, const struct ph_uuid *ids, size_t count,
-                      enum ph_queue_action action, int *out_results, struct ph_error *err);
+                      struct ph_queue_change change, int *out_results, struct ph_error *err);
 
 /* ---- takeover.c and checkpoint.c: on the maintenance thread ---- */
 

@@ -6,6 +6,7 @@
  *
  * A request has a TTL, so a server that was frozen or cut off does not act on it after the requester has given up.
  */
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "queue/cassandra/journal-private.h"
 
@@ -15,7 +16,7 @@ enum {
     REQUEST_SECONDS = 15, /* the TTL of PH_STMT_LANE_REQUEST_PUT */
 };
 
-/* `results` has a byte for each message: its negated error class. */
+/* `messages` has the ids, or one id and its pattern. `results` has a byte for each message: its negated error class. */
 enum { COLUMN_ID, COLUMN_MESSAGES, COLUMN_ACTION, COLUMN_RESULTS, COLUMN_REASON };
 
 static int list_after(struct ph_db *db, const struct ph_uuid *lane, const struct ph_uuid *after,
@@ -39,10 +40,12 @@ int ph_lane_request_post(struct ph_lane_journal *journal, struct ph_lane_request
     }
     request->id = ph_uuid_gen_next(&ids);
     ph_uuid_gen_fini(&ids);
-    const struct ph_bytes messages =
-        ph_bytes_of(request->messages, request->count * sizeof request->messages[0]);
+    PH_LOCAL_BUF(messages, SIZE_MAX);
+    ph_buf_bytes(&messages, ph_bytes_of(request->messages, request->count * sizeof request->messages[0]));
+    ph_buf_bytes(&messages, request->change.pattern);
     const int result = ph_lane_write(journal->db, err, PH_STMT_LANE_REQUEST_PUT, ph_uuid_value(&partition),
-                                     ph_uuid_value(&request->id), ph_blob(messages), ph_i64(request->action));
+                                     ph_uuid_value(&request->id), ph_blob(ph_buf_view(&messages)),
+                                     ph_i64(request->change.action));
     if (result == PH_OK || result == PH_EUNKNOWN_OUTCOME) {
         /* The extra second allows for the clocks of Cassandra's nodes. */
         request->expires_ms = ph_lane_now_ms() + ((REQUEST_SECONDS + 1) * UINT64_C(1000));
@@ -93,11 +96,11 @@ int ph_lane_request_poll(struct ph_lane_journal *journal, struct ph_lane_request
 
 /* ---- The owner ---- */
 
-int ph_lane_act_here(struct ph_lane_journal *journal, const struct ph_uuid *id, enum ph_queue_action action,
+int ph_lane_act_here(struct ph_lane_journal *journal, const struct ph_uuid *id, struct ph_queue_change change,
                      struct ph_error *err)
 {
-    int result = ph_queue_act_owned(journal->queue, id, action, err);
-    if (result != PH_ENOTFOUND || action != PH_QUEUE_DELETE) {
+    int result = ph_queue_act_owned(journal->queue, id, change, err);
+    if (result != PH_ENOTFOUND || change.action != PH_QUEUE_DELETE) {
         return result;
     }
     /* A message with a damaged record is in the lane, but not in the schedule. */
@@ -116,12 +119,16 @@ static bool read_request(const struct ph_rows *rows, struct ph_lane_request *req
     struct ph_bytes messages;
     int64_t action;
     if (!ph_row_bytes(rows, COLUMN_MESSAGES, &messages) || !ph_row_i64(rows, COLUMN_ACTION, &action) ||
-        messages.len > sizeof request->messages || action < 0 || action >= PH_QUEUE_ACTION_COUNT) {
+        messages.len < sizeof request->messages[0] || action < 0 || action >= PH_QUEUE_ACTION_COUNT) {
         return false;
     }
-    memcpy(request->messages, messages.ptr, messages.len);
-    request->count = messages.len / sizeof request->messages[0];
-    request->action = (enum ph_queue_action)action;
+    const size_t len = action == PH_QUEUE_DELETE_RECIPIENTS ? sizeof request->messages[0] : messages.len;
+    if (len > sizeof request->messages) {
+        return false;
+    }
+    memcpy(request->messages, messages.ptr, len);
+    request->count = len / sizeof request->messages[0];
+    request->change = (struct ph_queue_change){(enum ph_queue_action)action, ph_bytes_from(messages, len)};
     return true;
 }
 
@@ -132,9 +139,9 @@ static int answer(struct ph_lane_journal *journal, const struct ph_rows *rows, s
     if (!read_request(rows, &request)) {
         (void)ph_fail(&request.reason, PH_ECORRUPT, "the message's server does not understand the request");
     } else if (request.count == 1) {
-        request.results[0] = ph_lane_act_here(journal, &request.messages[0], request.action, &request.reason);
+        request.results[0] = ph_lane_act_here(journal, &request.messages[0], request.change, &request.reason);
     } else {
-        ph_queue_act_each_owned(journal->queue, request.messages, request.count, request.action,
+        ph_queue_act_each_owned(journal->queue, request.messages, request.count, request.change,
                                 request.results, &request.reason);
     }
     journal->last_request = request.id;

@@ -17,6 +17,8 @@ struct chosen {
     const char *user; /* of a JMAP submission; NULL for other mail */
     struct ph_uuid submission;
     bool is_undelivered; /* a quarantined message or a journal copy that is released by delivering it */
+    const char **only;   /* the recipients to delete, if others stay */
+    unsigned only_count;
     /* For the history. */
     struct ph_bytes account;
     struct ph_bytes sender;
@@ -109,6 +111,38 @@ static void note_incoming(struct run *run, const struct ph_queue_message *messag
     }
 }
 
+/* Returns what ph_queue_delete_recipients takes, or nothing if the filter names no recipients. */
+static struct ph_bytes recipient_pattern(struct run *run)
+{
+    const struct ph_op_queue_filter *filter = &run->filter;
+    return filter->recipient.len > 0 || filter->domain.len == 0
+               ? filter->recipient
+               : ph_bytes_str(
+                     ph_arena_printf(&run->arena, "@%s", ph_arena_strdup(&run->arena, filter->domain)));
+}
+
+/* A deletion by recipient or domain must leave the copies of the other recipients. */
+static void choose_recipients(struct run *run, const struct ph_queue_message *message, struct chosen *chosen)
+{
+    const struct ph_bytes pattern = recipient_pattern(run);
+    if (run->action != PH_QUEUE_DELETE || pattern.len == 0) {
+        return;
+    }
+    bool has_others = false;
+    chosen->only =
+        (const char **)ph_arena_alloc(&run->arena, message->recipient_count * sizeof(const char *));
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        const struct ph_queue_recipient *recipient = &message->recipients[i];
+        if (ph_queue_recipient_is_selected(recipient, pattern)) {
+            chosen->only[chosen->only_count++] =
+                ph_arena_strdup(&run->arena, ph_bytes_str(recipient->address));
+        } else {
+            has_others = has_others || recipient->result.state == PH_QUEUE_PENDING;
+        }
+    }
+    chosen->only_count = has_others ? chosen->only_count : 0;
+}
+
 static int choose(const struct ph_queue_message *message, const char *owner, void *ctx, struct ph_error *err)
 {
     struct run *run = ctx;
@@ -151,6 +185,7 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
         if (run->action == PH_QUEUE_DELETE && has_user && ph_submission_of(message, &chosen->submission)) {
             chosen->user = ph_arena_strdup(&run->arena, user);
         }
+        choose_recipients(run, message, chosen);
         run->ids[run->count++] = message->id;
     } else if (run->has_ids && run->action == PH_QUEUE_RETRY) {
         refuse(run, &message->id, PH_ECONFLICT,
@@ -168,13 +203,15 @@ static void add_to_history(const struct run *run, size_t at)
                                          [PH_QUEUE_DELETE] = "canceled"};
     const struct chosen *chosen = &run->chosen[at];
     const struct ph_by by = {.protocol = "admin", .trace = chosen->trace};
-    const struct ph_history_event event = {.name = events[run->action],
-                                           .user = chosen->account,
-                                           .has_sender = true,
-                                           .sender = chosen->sender,
-                                           .reason = "by an administrator",
-                                           .ids = {&run->ids[at], 0, 1}};
-    if (event.name != NULL) {
+    struct ph_history_event event = {.name = events[run->action],
+                                     .user = chosen->account,
+                                     .has_sender = true,
+                                     .sender = chosen->sender,
+                                     .reason = "by an administrator",
+                                     .remote_host = "",
+                                     .ids = {&run->ids[at], 0, 1}};
+    for (unsigned i = 0; event.name != NULL && (i == 0 || i < chosen->only_count); i++) {
+        event.recipient = chosen->only_count == 0 ? NULL : chosen->only[i];
         ph_history_tell(run->op->admin->mailboxes, &(struct ph_access){.is_administrator = true, .by = &by},
                         &event, NULL);
     }
@@ -209,9 +246,10 @@ static int take_result(struct run *run, size_t at, const struct ph_error *failur
     if (result == PH_OK) {
         run->changed++;
         add_to_history(run, at);
-        return chosen->user == NULL ? PH_OK
-                                    : ph_submission_track_deletion(&store, ph_bytes_str(chosen->user),
-                                                                   &chosen->submission, run->op->err);
+        return chosen->user == NULL
+                   ? PH_OK
+                   : ph_submission_track_deletion(&store, ph_bytes_str(chosen->user), &chosen->submission,
+                                                  chosen->only, chosen->only_count, run->op->err);
     }
     if (result == PH_EBUSY) {
         refuse(run, &run->ids[at], result, "the message is being sent right now; try again");
@@ -221,6 +259,27 @@ static int take_result(struct run *run, size_t at, const struct ph_error *failur
         refuse(run, &run->ids[at], result, "no such message in the queue");
     }
     return PH_OK;
+}
+
+/* Deletes single recipients, message by message, and leaves the other messages in the batch. */
+static int delete_recipients(struct run *run)
+{
+    const struct ph_bytes pattern = recipient_pattern(run);
+    size_t kept = 0;
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < run->count; i++) {
+        struct ph_error failure = {0};
+        if (run->chosen[i].only_count == 0) {
+            run->chosen[kept] = run->chosen[i];
+            run->ids[kept++] = run->ids[i];
+        } else {
+            run->results[i] =
+                ph_queue_delete_recipients(run->op->admin->queue, &run->ids[i], pattern, &failure);
+            result = take_result(run, i, &failure);
+        }
+    }
+    run->count = kept;
+    return result;
 }
 
 static struct ph_op_progress progress_of(const struct run *run)
@@ -243,6 +302,7 @@ static int apply_batch(struct run *run)
         run->count = 0;
     }
     release_undelivered(run);
+    result = delete_recipients(run);
     if (run->count > 0) {
         ph_queue_act_each(run->op->admin->queue, run->ids, run->count, action_of(run), run->results,
                           &failure);
