@@ -339,6 +339,17 @@ def test_writes_are_refused_while_an_open_file_is_away(online):
     assert messages(online.restart()) == 2
 
 
+@pytest.mark.problem("STORE_FILES")
+@pytest.mark.parametrize("name", ["segments", "posthouse.db", "posthouse.db-wal"])
+def test_the_first_message_after_a_file_has_gone_is_refused(online, name):
+    assert send(online.add_alice()) == 250
+    away = (online.data_dir / name).rename(online.directory / "away")
+    assert send(online) == 451
+    assert_reported(online, "store-files", name)
+    away.rename(online.data_dir / name)
+    assert messages(online.restart()) == 1
+
+
 def doubt(server):
     """Unlike the job, this operation checks the database's files immediately."""
     with server.admin() as admin:

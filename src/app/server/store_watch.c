@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A write to a removed file succeeds, and is lost when the file is closed. The writer refuses all plans while this job doubts a file. */
+/*
+ * A write to a removed file succeeds, and is lost when the file is closed. So the writer checks the paths before each commit. This job also
+ * checks an idle store and the content of the files, and ends the doubt when a file is back.
+ */
 #include "app/server/store_watch.h"
 
 #include <unistd.h>
@@ -81,10 +84,7 @@ static int run(void *ctx, struct ph_error *err)
     struct ph_evidence *evidence = ph_db_evidence(server->layers.db);
     const int result = check_files(&server->layers, err);
     if (result == PH_ECONFLICT) {
-        if (ph_evidence_check_kind(evidence, PH_PROBLEM_STORE_FILES, NULL) == PH_OK) {
-            ph_log_event(&server->log, PH_LOG_WARNING, "store-file-replaced", "%s", err->text);
-        }
-        ph_evidence_doubt(evidence, PH_PROBLEM_STORE_FILES, "%s", err->text);
+        ph_sqlite_doubt_open_files(server->layers.db, err->text);
         return PH_OK;
     }
     if (result == PH_OK) {
@@ -100,6 +100,7 @@ int ph_store_watch_start(struct ph_server *server, struct ph_error *err)
         return PH_OK;
     }
     record_store(server);
+    ph_segment_store_watch_open_files(server->layers.blobs);
     PH_TRY(ph_sqlite_watch_open_files(server->layers.db, err));
     server->store_watch.job = ph_periodic_new(&(struct ph_periodic_options){.name = "store-files",
                                                                             .interval_ms = INTERVAL_MS,

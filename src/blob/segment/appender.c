@@ -53,6 +53,7 @@ struct ph_appender {
     struct ph_reservation *first; /* not written yet, in the order of places */
     struct ph_reservation *last;
     bool is_broken;
+    bool checks_names;                /* before each commit */
     struct ph_segment_row committing; /* the writer's; number 0: the commit has no new content */
 
     /* The thread that syncs. */
@@ -271,11 +272,23 @@ static bool set_targets(struct ph_appender *a)
     return is_any_dirty;
 }
 
+/* Needs the lock. Checks the segments up to the active one, which is usually the first. Only PH_ECONFLICT is a finding. */
+static int check_names(const struct ph_appender *a, struct ph_error *err)
+{
+    for (const struct ph_open_segment *segment = a->checks_names ? a->segments : NULL; segment != NULL;
+         segment = segment == a->active ? NULL : segment->next) {
+        if (ph_segment_check_name(a->options.files, segment->file, err) == PH_ECONFLICT) {
+            return PH_ECONFLICT;
+        }
+    }
+    return PH_OK;
+}
+
 static int begin(void *ctx, struct ph_plan *plan)
 {
     struct ph_appender *a = ctx;
     pthread_mutex_lock(&a->lock);
-    int result = a->is_broken ? PH_EUNAVAILABLE : PH_OK;
+    int result = a->is_broken ? PH_EUNAVAILABLE : check_names(a, &plan->error);
     a->committing.number = 0;
     if (result == PH_OK) {
         for (struct ph_open_segment *segment = a->segments; segment != NULL; segment = segment->next) {
@@ -469,6 +482,13 @@ int ph_appender_care(struct ph_appender *appender, struct ph_error *err)
     }
     pthread_mutex_unlock(&appender->caring);
     return result;
+}
+
+void ph_appender_watch_paths(struct ph_appender *appender)
+{
+    pthread_mutex_lock(&appender->lock);
+    appender->checks_names = true;
+    pthread_mutex_unlock(&appender->lock);
 }
 
 int ph_appender_check_paths(struct ph_appender *appender, struct ph_error *err)

@@ -89,6 +89,8 @@ int ph_appender_mark(struct ph_appender *appender, struct ph_error *err) PH_MUST
 
 /* Calls ph_segment_check_path for each segment that is not sealed. */
 int ph_appender_check_paths(struct ph_appender *appender, struct ph_error *err) PH_MUST_USE;
+/* Makes each later commit compare the segments with their paths first. The companion then fails with PH_ECONFLICT. */
+void ph_appender_watch_paths(struct ph_appender *appender);
 
 /* The number of the segment that is appended to; 0: none yet. */
 uint32_t ph_appender_active(struct ph_appender *appender);

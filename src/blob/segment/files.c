@@ -299,6 +299,18 @@ int ph_segment_check_path(struct ph_segment_files *files, struct ph_segment_file
                : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "%.160s", ph_buf_cstr(&path));
 }
 
+int ph_segment_check_name(const struct ph_segment_files *files, struct ph_segment_file *file,
+                          struct ph_error *err)
+{
+    char name[NAME_MAX_BYTES];
+    PH_LOCAL_BUF(path, SIZE_MAX);
+    format_name(file->number, name);
+    ph_buf_printf(&path, "%s/%s", files->directory, name);
+    return file->opened.st_mode != 0 || fstat(file->fd, &file->opened) == 0
+               ? ph_open_file_check(ph_buf_cstr(&path), &file->opened, err)
+               : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "%.160s", ph_buf_cstr(&path));
+}
+
 /* ---- Descriptors ---- */
 
 static bool has_number(const void *item, const void *key)

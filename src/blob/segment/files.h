@@ -10,6 +10,7 @@
 #ifndef PH_BLOB_SEGMENT_FILES_H
 #define PH_BLOB_SEGMENT_FILES_H
 
+#include <sys/stat.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 
@@ -46,6 +47,7 @@ struct ph_segment_file {
     bool is_removed;
     uint64_t used_at;
     struct ph_segment_sample samples[PH_SAMPLE_COUNT];
+    struct stat opened; /* of ph_segment_check_name; zero before its first call */
 };
 
 enum { PH_SEGMENT_FILES_OPEN_MAX = 256 };
@@ -76,7 +78,10 @@ void ph_segment_forget(struct ph_segment_files *files, uint32_t number);
  * ph_open_file_check. Once a file was found truncated or overwritten, every check and every write fails. */
 int ph_segment_check_path(struct ph_segment_files *files, struct ph_segment_file *file,
                           struct ph_error *err) PH_MUST_USE;
-/* Makes that check cover the content before END, where writing is about to continue. */
+/* Only compares the held FILE with its path, by one system call. For one thread. */
+int ph_segment_check_name(const struct ph_segment_files *files, struct ph_segment_file *file,
+                          struct ph_error *err) PH_MUST_USE;
+/* Makes ph_segment_check_path cover the content before END, where writing is about to continue. */
 void ph_segment_note_end(struct ph_segment_files *files, struct ph_segment_file *file, uint64_t end);
 
 /* PH_ENOTFOUND: no such file. */

@@ -317,6 +317,11 @@ void ph_segment_store_close(struct ph_blob_store **base)
     *base = NULL;
 }
 
+void ph_segment_store_watch_open_files(struct ph_blob_store *base)
+{
+    ph_appender_watch_paths(((struct ph_segment_store *)base)->appender);
+}
+
 int ph_segment_store_check_open_files(struct ph_blob_store *base, struct ph_error *err)
 {
     struct ph_segment_store *store = (struct ph_segment_store *)base;

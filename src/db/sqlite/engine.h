@@ -262,6 +262,7 @@ struct ph_sqlite {
     struct stat opened; /* the two files at those paths */
     struct stat opened_wal;
     struct ph_overwrite_watch *watch; /* of their content */
+    atomic_bool checks_paths;         /* before each commit */
     int lock_fd;
     bool is_encrypted;
     bool is_refused;
@@ -279,6 +280,8 @@ int ph_sqlite_peek(struct ph_sqlite_connection *connection, const char *director
 
 /* open_files.c. Notes which files the writer has opened, and creates the watch. */
 int ph_sqlite_note_open_files(struct ph_sqlite *engine, struct ph_error *err) PH_MUST_USE;
+/* Returns PH_ECONFLICT if the files are watched, and the next start would not find a commit. */
+int ph_sqlite_check_commit(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_check_source(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 
 /* last_activity.c */

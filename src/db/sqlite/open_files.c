@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/local.h"
+#include "db/evidence.h"
 #include "db/sqlite/damage.h"
 #include "db/sqlite/engine.h"
 #include "db/sqlite/guard_vfs.h"
@@ -42,8 +43,15 @@ int ph_sqlite_note_open_files(struct ph_sqlite *engine, struct ph_error *err)
 
 int ph_sqlite_watch_open_files(struct ph_db *db, struct ph_error *err)
 {
-    const struct ph_sqlite *engine = (struct ph_sqlite *)db;
+    struct ph_sqlite *engine = (struct ph_sqlite *)db;
+    atomic_store(&engine->checks_paths, true);
     return ph_overwrite_watch_start(engine->watch, engine->wal_path, err);
+}
+
+static int check_paths(const struct ph_sqlite *engine, struct ph_error *err)
+{
+    PH_TRY(ph_open_file_check(engine->path, &engine->opened, err));
+    return ph_open_file_check(engine->wal_path, &engine->opened_wal, err);
 }
 
 int ph_sqlite_check_open_files(struct ph_db *db, struct ph_error *err)
@@ -54,8 +62,26 @@ int ph_sqlite_check_open_files(struct ph_db *db, struct ph_error *err)
         ph_sqlite_damage_note(db, found.text); /* this record survives the restart */
         return ph_fail(err, found.code, "%s", found.text);
     }
-    PH_TRY(ph_open_file_check(engine->path, &engine->opened, err));
-    return ph_open_file_check(engine->wal_path, &engine->opened_wal, err);
+    return check_paths(engine, err);
+}
+
+void ph_sqlite_doubt_open_files(struct ph_db *db, const char *finding)
+{
+    if (ph_evidence_check_kind(db->evidence, PH_PROBLEM_STORE_FILES, NULL) == PH_OK) {
+        ph_log_event(((struct ph_sqlite *)db)->writer.log, PH_LOG_WARNING, "store-file-replaced", "%s",
+                     finding);
+    }
+    ph_evidence_doubt(db->evidence, PH_PROBLEM_STORE_FILES, "%s", finding);
+}
+
+/* A path that cannot be examined is no finding. The caller of ph_sqlite_check_open_files reports that. */
+int ph_sqlite_check_commit(struct ph_db *db, struct ph_error *err)
+{
+    const struct ph_sqlite *engine = (struct ph_sqlite *)db;
+    struct ph_error found = {0};
+    return atomic_load(&engine->checks_paths) && check_paths(engine, &found) == PH_ECONFLICT
+               ? ph_fail(err, PH_ECONFLICT, "%s", found.text)
+               : PH_OK;
 }
 
 int ph_sqlite_check_source(struct ph_db *db, struct ph_error *err)

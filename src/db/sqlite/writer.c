@@ -32,6 +32,7 @@
 #include "db/encrypted_values.h"
 #include "db/evidence.h"
 #include "db/sqlite/engine.h"
+#include "db/sqlite/open_files.h"
 #include "db/statement_ids.h"
 
 enum { GATHER_MAX_US = 5000 };
@@ -214,7 +215,9 @@ static int begin_companion(struct ph_sqlite_writer *writer, const struct ph_db_c
     ph_plan_init(&plan, &writer->companion_arena);
     int result = companion->begin(companion->ctx, &plan);
     if (result != PH_OK) {
-        return ph_fail(err, result, "cannot write message content to the segment files");
+        return ph_fail(err, result, "%s",
+                       result == PH_ECONFLICT ? plan.error.text
+                                              : "cannot write message content to the segment files");
     }
     bool is_unmet;
     result = run_entries(writer, &plan, &is_unmet);
@@ -283,12 +286,17 @@ static int run_transaction(struct ph_sqlite_writer *writer, unsigned from, unsig
     pthread_mutex_lock(&writer->lock);
     struct ph_db_companion companion = writer->companion;
     pthread_mutex_unlock(&writer->lock);
-    if (companion.begin != NULL) {
+    result = ph_sqlite_check_commit(writer->db, err);
+    if (result == PH_OK && companion.begin != NULL) {
         result = begin_companion(writer, &companion, err);
-        if (result != PH_OK) {
-            roll_back(writer);
-            return result;
-        }
+    }
+    if (result == PH_ECONFLICT) { /* an open file has lost its path */
+        ph_sqlite_doubt_open_files(writer->db, err->text);
+        result = err->code = PH_EUNAVAILABLE;
+    }
+    if (result != PH_OK) {
+        roll_back(writer);
+        return result;
     }
     uint64_t ran_us = ph_mono_us(writer->db->clock);
     result = commit(writer, err);
