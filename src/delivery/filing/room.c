@@ -8,6 +8,8 @@
  *
  * An address that stands for several mailboxes (a group) is one recipient, of which nobody can refuse a part: as long as one of them
  * has room, or it has an outside member, all get the message. None is lost in silence.
+ *
+ * A user who forwards mail and keeps a copy is no group: that user's quota decides for the address, wherever the forward leads.
  */
 #include "account/domain_settings.h"
 #include "base/problems.h"
@@ -62,7 +64,8 @@ static struct ph_targets with_withheld_forwards(struct ph_delivery *delivery, st
             return targets;
         }
     }
-    struct ph_targets kept = {.list =
+    struct ph_targets kept = {.owner = targets.owner,
+                              .list =
                                   ph_arena_alloc(&delivery->lookup, (targets.count + targets.outside_count) *
                                                                         sizeof *targets.list)};
     for (unsigned i = 0; i < targets.count + targets.outside_count; i++) {
@@ -87,6 +90,11 @@ int ph_delivery_look_for_room(struct ph_delivery *delivery, struct ph_bytes addr
     targets = targets.outside_count > 0 ? with_withheld_forwards(delivery, targets) : targets;
     if (targets.outside_count > 0 && targets.owner.len == 0) {
         return PH_OK;
+    }
+    for (unsigned i = 0; i < targets.count; i++) {
+        if (ph_bytes_eq(targets.list[i].user, targets.owner)) {
+            targets = (struct ph_targets){.list = &targets.list[i], .count = 1};
+        }
     }
     for (unsigned i = 0; i < targets.count; i++) {
         result = ph_quota_look(mailboxes, targets.list[i].user, &usage, err);
@@ -187,10 +195,23 @@ static unsigned count_full(const struct ph_delivery *delivery)
     return count;
 }
 
+static bool has_full_owner(const struct ph_delivery *delivery, const struct ph_delivery_recipient *recipient)
+{
+    for (unsigned i = 0; i < recipient->target_count; i++) {
+        const struct ph_delivery_target *target = &delivery->targets.list[recipient->targets[i]];
+        if (target->is_full && ph_bytes_eq(target->target.user, recipient->owner)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_accepted_anywhere(const struct ph_delivery *delivery)
 {
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
-        if (has_copy(delivery, &delivery->recipients[i]) || delivery->recipients[i].is_discarded) {
+        const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
+        if ((has_copy(delivery, recipient) && !has_full_owner(delivery, recipient)) ||
+            recipient->is_discarded) {
             return true;
         }
     }
