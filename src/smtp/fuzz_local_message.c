@@ -96,6 +96,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ph_arena_init(&arena, 0);
     const struct ph_local_header header = ph_local_header_find(ph_buf_view(&message));
     require(header.body_at <= message.len);
+    require(ph_local_header_lost_field(&header, true).len <= header.strays.len);
     check_header(header.fields, ph_arena_strdup(&arena, ph_bytes_first(input, 40)), &arena);
     check_last_recipient(input, &arena);
     check_appended_recipient(header.fields, &arena);

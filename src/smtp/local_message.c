@@ -217,8 +217,27 @@ struct ph_local_header ph_local_header_find(struct ph_bytes start)
         end = start.len - rest.len;
     }
     bool has_empty_line = ph_bytes_starts(ph_bytes_from(start, end), PH_BYTES("\r\n"));
+    rest = ph_bytes_from(start, end);
+    while (next_field(&rest, &field)) {
+    }
     return (struct ph_local_header){ph_bytes_first(ph_bytes_from(start, begin), end - begin),
+                                    ph_bytes_from(ph_bytes_first(start, start.len - rest.len), end),
                                     has_empty_line ? end + 2 : end};
+}
+
+struct ph_bytes ph_local_header_lost_field(const struct ph_local_header *header, bool reads_recipients)
+{
+    const struct ph_bytes names =
+        reads_recipients ? PH_BYTES("To Cc Bcc Resent-To Resent-Cc Resent-Bcc") : PH_BYTES("Bcc Resent-Bcc");
+    /* Plain text without a header may contain anything. */
+    struct ph_bytes rest = header->fields.len > 0 || reads_recipients ? header->strays : PH_BYTES("");
+    struct ph_header_field field;
+    while (next_field(&rest, &field)) {
+        if (field.name.len > 0 && ph_bytes_has_word(names, field.name)) {
+            return field.name;
+        }
+    }
+    return PH_BYTES("");
 }
 
 /* Returns the text from the first Resent- field to the last one of its block; empty if there is none. Other fields may come between

@@ -64,12 +64,17 @@ size_t ph_local_candidates(const struct ph_local_address *recipient, const struc
 
 struct ph_local_header {
     struct ph_bytes fields; /* without the empty line */
+    struct ph_bytes strays; /* the lines up to the empty line, if one that is no field has ended the header */
     size_t body_at;         /* offset of the body in the message */
 };
 
 /* Finds the header at the start of a message with CRLF line endings. It ends at an empty line, or at the first line that is not a
  * field. A leading mbox "From " line is skipped. */
 struct ph_local_header ph_local_header_find(struct ph_bytes start);
+
+/* Returns the name of a field among the strays of HEADER that must not become part of the body, or nothing. That is Bcc, and with
+ * READS_RECIPIENTS any field of recipients. */
+struct ph_bytes ph_local_header_lost_field(const struct ph_local_header *header, bool reads_recipients);
 
 /* Adds the addresses of To, Cc and Bcc. In a resent message, it uses the newest block of Resent- fields instead. */
 void ph_local_header_recipients(struct ph_bytes fields, struct ph_arena *arena,

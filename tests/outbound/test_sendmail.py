@@ -225,6 +225,15 @@ def test_the_option_t_finds_every_recipient(sender, sink, sendmail, fields):
     assert b"Bcc" not in received.data
 
 
+@pytest.mark.parametrize(("option", "field"), [("-t", "Cc"), ("-t", "Bcc"), (USER, "Bcc")])
+def test_a_broken_line_before_a_recipient_is_refused(sender, sendmail, option, field):
+    broken = f"To: {USER}\nSubject: one\ntwo\n{field}: eve@example.com\n\nText\n"
+    assert f"comes before {field}".encode() in sendmail(sender, option, stdin=broken.encode(), code=65).stderr
+    assert inbox(sender) == [] and queued(sender) == []
+    sendmail(sender, option, stdin=f"To: {USER}\nSubject: one\ntwo\n\n{field}: in the text\n".encode())
+    assert inbox(sender)[0].endswith(f"\r\n\r\ntwo\r\n\r\n{field}: in the text\r\n".encode())
+
+
 def test_too_many_recipients_name_the_limit(make_sender, sink, sendmail):
     server = make_sender(relay=sink.address, limits={"known_recipients": 2})
     error = sendmail(server, USER, BOB, "eve@example.com", code=65).stderr

@@ -102,6 +102,16 @@ static int build_envelope(struct command *command)
     const struct ph_sendmail_options *options = &command->options;
     struct ph_local_envelope *envelope = &command->submission.envelope;
     struct ph_arena *arena = &command->submission.arena;
+    const struct ph_bytes lost =
+        ph_local_header_lost_field(&command->submission.found, options->reads_recipients);
+    if (lost.len > 0) {
+        return ph_sendmail_fail(
+            &command->link, EX_DATAERR,
+            ph_arena_printf(arena,
+                            "nothing was sent, because a line that is no header field comes before %s; "
+                            "indent a line that continues a field, and put an empty line before the body",
+                            ph_arena_strdup(arena, lost)));
+    }
     const char *login = find_caller(arena, &envelope->full_name);
     envelope->sender = only_address(options->sender == NULL ? login : options->sender, arena);
     if (envelope->sender == NULL) {
