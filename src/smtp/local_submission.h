@@ -21,6 +21,10 @@ struct ph_local_envelope {
     const char *mail_parameters; /* RET and ENVID as in SMTP, each after a space */
     const char *rcpt_parameters; /* NOTIFY, likewise */
     struct ph_local_addresses recipients;
+    /* Only of a spool file that the server has written again, and that it therefore owns. */
+    bool is_rewritten;
+    uint64_t caller_uid;
+    uint64_t submitted_us;
 };
 
 struct ph_local_submission {

@@ -205,13 +205,15 @@ def test_a_full_mailbox_is_retried_and_delays_no_other_recipient(make_sender, se
     server = make_sender(relay="127.0.0.1:9", quota={"reply": "temporary"})
     server.user_add(CAROL, PASSWORD)
     server.cli("quota", "set", CAROL, "--bytes", "10")
-    sendmail(server, "-f", "alice", "alice", "carol")
-    assert b"Status: 4.2.2" in wait_for_inbox(server, 2)[1]
-    sendmail(server, "-f", "alice", "carol")
+    sendmail(server, "-f", "alice", "alice", "carol", "ghost")
     until(lambda: server.events("spool-deferred"))
+    report = wait_for_inbox(server, 2)[1]
+    assert b"Status: 5.1.1" in report and b"Status: 4.2.2" not in report
+    server.restart()
     server.cli("quota", "set", CAROL, "--bytes", "1000000")
     wait_until_empty(server)
-    assert (len(inbox(server)), len(inbox(server, CAROL))) == (2, 1)
+    [late] = inbox(server, CAROL)
+    assert len(inbox(server)) == 2 and f"(from userid {NOBODY.pw_uid})".encode() in late
 
     server.cli("quota", "set", CAROL, "--bytes", "10")
     sendmail(server, "-f", "alice", "carol")

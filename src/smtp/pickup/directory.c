@@ -75,14 +75,17 @@ static bool sync_name(int directory_fd, int fd)
     return is_synced;
 }
 
-static int write_file(int directory_fd, struct ph_local_submission *submission, struct ph_error *err)
+/* REPLACED is NULL for a new message. */
+static int write_file(int directory_fd, const char *replaced, struct ph_local_submission *submission,
+                      struct ph_error *err)
 {
     struct stat info;
     if (fstat(directory_fd, &info) != 0 || (info.st_mode & MODE_BITS) != DIRECTORY_MODE) {
         return ph_fail(err, PH_EUNAVAILABLE, "the directory must have mode %o", DIRECTORY_MODE);
     }
-    const char *name = new_name(&submission->arena);
-    const char *temporary = ph_arena_printf(&submission->arena, "%s" TEMPORARY_SUFFIX, name);
+    const char *fresh = new_name(&submission->arena);
+    const char *name = replaced != NULL ? replaced : fresh;
+    const char *temporary = ph_arena_printf(&submission->arena, "%s" TEMPORARY_SUFFIX, fresh);
     const int fd = openat(directory_fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
         return fail_system(err);
@@ -94,7 +97,7 @@ static int write_file(int directory_fd, struct ph_local_submission *submission, 
     }
     if (result != PH_OK) {
         (void)unlinkat(directory_fd, temporary, 0);
-        (void)unlinkat(directory_fd, name, 0);
+        (void)unlinkat(directory_fd, fresh, 0);
     }
     close(fd);
     return result;
@@ -103,13 +106,22 @@ static int write_file(int directory_fd, struct ph_local_submission *submission, 
 int ph_pickup_file_write(const char *path, struct ph_local_submission *submission, struct ph_error *err)
 {
     const int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    const int result = fd < 0 ? fail_system(err) : write_file(fd, submission, err);
+    const int result = fd < 0 ? fail_system(err) : write_file(fd, NULL, submission, err);
     if (fd >= 0) {
         close(fd);
     }
     return result == PH_OK
                ? PH_OK
                : ph_fail(err, result, "cannot keep the message in %.140s: %.70s", path, err->text);
+}
+
+int ph_pickup_file_replace(int directory_fd, const char *name, struct ph_local_submission *submission,
+                           struct ph_error *err)
+{
+    const int result = write_file(directory_fd, name, submission, err);
+    return result == PH_OK
+               ? PH_OK
+               : ph_fail(err, result, "cannot record which recipients have the message: %.140s", err->text);
 }
 
 /* ---- The directory ---- */
@@ -207,6 +219,9 @@ int ph_pickup_file_open(int directory_fd, const char *name, struct ph_local_subm
     }
     int result = check_file(directory_fd, fd, out_info, err);
     result = result == PH_OK ? read_envelope(fd, name, out_info->st_size, submission, err) : result;
+    if (result == PH_OK && submission->envelope.is_rewritten && out_info->st_uid != geteuid()) {
+        result = ph_fail(err, PH_EINVALID, "only the server may name the caller of a file");
+    }
     if (result != PH_OK) {
         close(fd);
         return result;

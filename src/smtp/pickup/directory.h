@@ -5,6 +5,7 @@
  * The directory belongs to the server's user and group, and has mode 3733. Any user can add a file, but cannot list the directory, or
  * remove or rename another user's file. A file gets the directory's group and mode 0640, so only its author and the server can read it.
  * Its owner is its submitter. It also contains its own random name, so another user's file is useless as a link or under a new name.
+ * The server cannot change a file. To record that some recipients are done, it replaces the file with its own, which names the submitter.
  */
 #ifndef PH_SMTP_PICKUP_DIRECTORY_H
 #define PH_SMTP_PICKUP_DIRECTORY_H
@@ -40,9 +41,12 @@ int ph_pickup_directory_create(const char *path, uid_t uid, gid_t gid, struct ph
 int ph_pickup_directory_open(const char *path, uid_t uid, gid_t gid, int *out_fd,
                              struct ph_error *err) PH_MUST_USE;
 
-/* Opens the message NAME and reads its envelope into SUBMISSION. *OUT_FD is then at the start of the message, and *OUT_INFO has the
- * submitter. PH_ENOTFOUND: it is gone. PH_EINVALID: the file must not be trusted. Any other error is temporary. */
+/* Opens the message NAME and reads its envelope into SUBMISSION. *OUT_FD is then at the start of the message, and *OUT_INFO has its
+ * owner. PH_ENOTFOUND: it is gone. PH_EINVALID: the file must not be trusted. Any other error is temporary. */
 int ph_pickup_file_open(int directory_fd, const char *name, struct ph_local_submission *submission,
                         int *out_fd, struct stat *out_info, struct ph_error *err) PH_MUST_USE;
+/* Replaces the message NAME with the envelope and the input of SUBMISSION, durably. A failure leaves one of the two files. */
+int ph_pickup_file_replace(int directory_fd, const char *name, struct ph_local_submission *submission,
+                           struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -15,6 +15,10 @@ static void put_line(struct ph_buf *out, const char *key, const char *value)
 void ph_pickup_envelope_put(struct ph_buf *out, const char *name, const struct ph_local_envelope *envelope)
 {
     put_line(out, FORMAT, name);
+    if (envelope->is_rewritten) {
+        ph_buf_printf(out, "caller %llu %llu\n", (unsigned long long)envelope->caller_uid,
+                      (unsigned long long)envelope->submitted_us);
+    }
     put_line(out, "from", envelope->sender);
     put_line(out, "name", envelope->full_name);
     put_line(out, "mail", envelope->mail_parameters);
@@ -45,6 +49,22 @@ static bool take_line(struct ph_bytes *rest, const char *key, struct ph_arena *a
     return true;
 }
 
+/* Accepts only the spelling that is written. */
+static bool take_caller(struct ph_bytes *rest, struct ph_arena *arena, struct ph_local_envelope *envelope)
+{
+    const char *text = NULL;
+    envelope->is_rewritten = take_line(rest, "caller", arena, &text);
+    if (!envelope->is_rewritten) {
+        return true;
+    }
+    struct ph_bytes words = ph_bytes_str(text);
+    return ph_bytes_to_u64(ph_bytes_next_word(&words), &envelope->caller_uid) &&
+           envelope->caller_uid <= UINT32_MAX &&
+           ph_bytes_to_u64(ph_bytes_next_word(&words), &envelope->submitted_us) &&
+           strcmp(text, ph_arena_printf(arena, "%llu %llu", (unsigned long long)envelope->caller_uid,
+                                        (unsigned long long)envelope->submitted_us)) == 0;
+}
+
 static bool take_recipients(struct ph_bytes *rest, struct ph_arena *arena,
                             struct ph_local_addresses *recipients)
 {
@@ -73,7 +93,7 @@ int ph_pickup_envelope_parse(struct ph_bytes *rest, const char *name, struct ph_
     if (strcmp(own_name, name) != 0) {
         return ph_fail(err, PH_EINVALID, "the file was written under another name");
     }
-    if (!take_line(&text, "from", arena, &out_envelope->sender) ||
+    if (!take_caller(&text, arena, out_envelope) || !take_line(&text, "from", arena, &out_envelope->sender) ||
         !take_line(&text, "name", arena, &out_envelope->full_name) ||
         !take_line(&text, "mail", arena, &out_envelope->mail_parameters) ||
         !take_line(&text, "rcpt", arena, &out_envelope->rcpt_parameters) ||

@@ -3,6 +3,7 @@
  * The envelope at the start of a spool file. Lines end with LF, and an empty line separates it from the message:
  *
  *     posthouse-1 NAME        the name of the file
+ *     caller UID MICROSECONDS only in a file that the server has written again: who submitted the message, and when
  *     from ADDRESS
  *     name FULL NAME
  *     mail PARAMETERS

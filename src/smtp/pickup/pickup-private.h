@@ -32,7 +32,13 @@ int ph_pickup_deliver(struct ph_pickup_attempt *attempt, int fd, struct ph_error
 /* Like ph_delivery_add_recipient, but checks the syntax of ADDRESS as RCPT does. */
 int ph_pickup_add_address(struct ph_pickup_attempt *attempt, struct ph_delivery *delivery,
                           const char *address, unsigned *out_index, struct ph_error *err) PH_MUST_USE;
-/* Sends a DSN for the recipients that did not get the message; there must be one (return.c). PH_ENOTFOUND: the report has no possible recipient. */
+/* Reports whether recipient number INDEX has failed permanently, or has expired. */
+static inline bool ph_pickup_has_failed(const struct ph_pickup_attempt *attempt, size_t index)
+{
+    const enum ph_queue_state state = attempt->results[index].state;
+    return state == PH_QUEUE_FAILED || (state == PH_QUEUE_PENDING && attempt->is_expired);
+}
+/* Sends a DSN for those recipients; there must be one (return.c). PH_ENOTFOUND: the report has no possible recipient. */
 int ph_pickup_return(struct ph_pickup_attempt *attempt, struct ph_error *err) PH_MUST_USE;
 
 #endif

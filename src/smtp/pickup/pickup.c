@@ -119,36 +119,61 @@ static uint64_t age_ms(const struct ph_pickup_attempt *attempt)
     return now_us > attempt->submitted_us ? (now_us - attempt->submitted_us) / 1000 : 0;
 }
 
-static const struct ph_queue_result *find_result(const struct ph_pickup_attempt *attempt,
-                                                 enum ph_queue_state state)
+/* Returns the message for the recipients that have failed, if there are any. */
+static int return_failed(struct ph_pickup_attempt *attempt, struct ph_error *err)
 {
     for (size_t i = 0; i < attempt->submission.envelope.recipients.list.count; i++) {
-        if (attempt->results[i].state == state) {
-            return &attempt->results[i];
+        if (ph_pickup_has_failed(attempt, i)) {
+            return ph_pickup_return(attempt, err);
         }
     }
-    return NULL;
+    return PH_OK;
 }
 
-/* The server cannot write to the file, so it cannot record progress. Once any recipient has the message, there is no retry. */
+/* Leaves in the envelope the recipients that still need the file. Returns the result of one that waits, or NULL. */
+static const struct ph_queue_result *drop_finished(struct ph_pickup_attempt *attempt, bool is_returned)
+{
+    struct ph_local_addresses *recipients = &attempt->submission.envelope.recipients;
+    const struct ph_queue_result *waiting = NULL;
+    size_t kept = 0;
+    for (size_t i = 0; i < recipients->list.count; i++) {
+        const bool has_failed = ph_pickup_has_failed(attempt, i);
+        if (attempt->results[i].state != PH_QUEUE_SENT && !(has_failed && is_returned)) {
+            recipients->list.items[kept++] = recipients->list.items[i];
+            waiting = has_failed ? waiting : &attempt->results[i];
+        }
+    }
+    recipients->list.count = kept;
+    return waiting;
+}
+
+static int record_progress(struct ph_pickup_attempt *attempt, struct ph_error *err)
+{
+    struct ph_local_envelope *envelope = &attempt->submission.envelope;
+    envelope->is_rewritten = true;
+    envelope->caller_uid = attempt->uid;
+    envelope->submitted_us = attempt->submitted_us;
+    return ph_pickup_file_replace(attempt->options->directory_fd, attempt->name, &attempt->submission, err);
+}
+
+/* A file whose progress cannot be recorded is set aside, because each retry would repeat the message. */
 static void settle(struct ph_pickup *pickup, struct ph_pickup_attempt *attempt)
 {
+    const struct ph_local_addresses *recipients = &attempt->submission.envelope.recipients;
+    const size_t count = recipients->list.count;
     struct ph_error err = {0};
-    const struct ph_queue_result *pending = find_result(attempt, PH_QUEUE_PENDING);
     attempt->is_expired = age_ms(attempt) / 1000 >= pickup->options.lifetime_seconds;
-    const bool may_retry = find_result(attempt, PH_QUEUE_SENT) == NULL && !attempt->is_expired;
-    if (pending != NULL && may_retry) {
-        (void)ph_fail(&err, PH_EUNAVAILABLE, "%s", pending->reply);
-        defer(pickup, attempt, attempt->trouble.code == PH_OK ? &err : &attempt->trouble);
-        return;
-    }
-    const bool has_failure = pending != NULL || find_result(attempt, PH_QUEUE_FAILED) != NULL;
-    const int result = has_failure ? ph_pickup_return(attempt, &err) : PH_OK;
-    if (result == PH_OK) {
+    const int returned = return_failed(attempt, &err);
+    const struct ph_queue_result *waiting = drop_finished(attempt, returned == PH_OK);
+    const bool may_retry = waiting != NULL || (returned != PH_ENOTFOUND && !attempt->is_expired);
+    if (recipients->list.count == 0) {
         ph_problem_clear(pickup->options.log, PH_PROBLEM_SPOOL, attempt->name);
         remove_file(attempt);
-    } else if (result != PH_ENOTFOUND && may_retry) {
-        defer(pickup, attempt, &err);
+    } else if ((recipients->list.count == count || record_progress(attempt, &err) == PH_OK) && may_retry) {
+        if (waiting != NULL) {
+            (void)ph_fail(&err, PH_EUNAVAILABLE, "%s", waiting->reply);
+        }
+        defer(pickup, attempt, waiting == NULL || attempt->trouble.code == PH_OK ? &err : &attempt->trouble);
         return;
     } else {
         set_aside(attempt, &err);
@@ -179,6 +204,10 @@ static void take_message(struct ph_pickup *pickup, struct ph_pickup_attempt *att
         return;
     }
     set_origin(attempt, &info);
+    if (attempt->submission.envelope.is_rewritten) {
+        attempt->uid = (uid_t)attempt->submission.envelope.caller_uid;
+        attempt->submitted_us = attempt->submission.envelope.submitted_us;
+    }
     if (!ph_smtp_local_allows(options->context->local, attempt->uid)) {
         struct ph_log_line line;
         ph_pickup_log(attempt, &line, PH_LOG_WARNING, "sendmail-denied");

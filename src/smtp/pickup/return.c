@@ -36,7 +36,7 @@ static bool has_milters(const struct ph_pickup_attempt *attempt)
     return has_milter;
 }
 
-/* Lists the recipients that did not get the message. */
+/* Lists the recipients that have failed. */
 static void add_entries(struct ph_pickup_attempt *attempt, struct ph_queue_message *message,
                         struct ph_dsn *dsn)
 {
@@ -46,9 +46,9 @@ static void add_entries(struct ph_pickup_attempt *attempt, struct ph_queue_messa
     for (size_t i = 0;
          i < submission->envelope.recipients.list.count && message->recipient_count < ENTRIES_MAX; i++) {
         const struct ph_queue_result *result = &attempt->results[i];
-        if (result->state != PH_QUEUE_SENT) {
+        if (ph_pickup_has_failed(attempt, i)) {
             const unsigned at = message->recipient_count++;
-            const bool is_expired = result->state == PH_QUEUE_PENDING && attempt->is_expired;
+            const bool is_expired = result->state == PH_QUEUE_PENDING;
             message->recipients[at] = (struct ph_queue_recipient){
                 .address = ph_local_submission_recipient(submission, i).text, .original = ""};
             entries[at] = (struct ph_dsn_entry){at, is_expired ? PH_DSN_EXPIRED : PH_DSN_FAILED, result};
