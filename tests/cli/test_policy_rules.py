@@ -47,8 +47,8 @@ def test_rules_in_one_store(site, check):
     (f"sender block Zed@a_b.example --user {ANN}", f"zed@a_b.example block {ANN}", f"sender remove zed@a_b.example --user {ANN}"),
     ("sender block [192.0.2.1]", "192.0.2.1/32 block all", "sender remove 192.0.2.1"),
     ("sender allow 2001:DB8:0::/32", "2001:db8::/32 allow all", "sender remove 2001:db8::/32"),
-    (f"poster add {NEWS} @{DOMAIN}", f"{NEWS} {DOMAIN} active", f"poster remove {NEWS} {DOMAIN}"),
-    (f"poster add {NEWS} 192.0.2.0/24", f"{NEWS} 192.0.2.0/24 active", f"poster remove {NEWS} 192.0.2.0/24"),
+    (f"poster add {NEWS} @{DOMAIN}", f"{NEWS} {DOMAIN} active", f"poster remove {NEWS} {DOMAIN} --open"),
+    (f"poster add {NEWS} 192.0.2.0/24", f"{NEWS} 192.0.2.0/24 active", f"poster remove {NEWS} 192.0.2.0/24 --open"),
     ("policy set ALL Spam TAG", "all spam tag", "policy unset all spam"),
     (f"policy set {DOMAIN} total-per-day 0100", f"{DOMAIN} total-per-day 100", f"policy unset {DOMAIN} total-per-day"),
     (f"policy set {ANN} journal None", f"{ANN} journal none", f"policy unset {ANN} journal"),
@@ -151,6 +151,23 @@ def test_only_the_last_poster_stays_as_removed(site):
     assert rows(server, "poster list") == [f"{NEWS} {BOB} active"]
 
 
+@pytest.mark.parametrize("who", [ANN, STAFF, DOMAIN, "192.0.2.0/24"])
+def test_a_group_stays_closed_after_its_last_poster(site, who):
+    add_people(site.server)
+    run(site.server, f"poster add {NEWS} {who}\n poster remove {NEWS} {who}")
+    assert "--open" in site.refusal("poster", "remove", NEWS, who)
+    assert rows(site.server, "poster list") == [f"{NEWS} {who} removed"] and site.receive(NEWS) == 550
+    Lists(site.server).request("DELETE", "policy", "posters", NEWS, who, open="true")
+    assert site.receive(NEWS) == 250
+
+
+def test_pruning_the_last_poster_leaves_the_group_closed(site):
+    add_people(site.server)
+    site.run("poster", "add", NEWS, ANN)
+    site.run("apply", "-", "--prune", "--yes", stdin=f"domains: [{DOMAIN}]\nrules: {{poster: []}}\n".encode())
+    assert rows(site.server, "poster list") == [f"{NEWS} {ANN} removed"] and site.receive(NEWS) == 550
+
+
 @pytest.mark.parametrize("command", [f"alias remove --type group {STAFF} {BOB}", f"user remove {BOB}", f"user leave {BOB}"])
 def test_a_later_group_inherits_no_right(site, command):
     server = site.server
@@ -199,7 +216,7 @@ def test_the_rules_of_a_domain_end_with_it(site):
     assert "2 send-as, 1 sender, 2 poster, 2 policy, 1 forwarding, 2 route" in run(server, "domain remove example.com")
     assert all_rules(server) == [
         "sender example.com block all", f"poster {NEWS} example.com removed", f"policy {CY} spam tag", "route sub.example.com default"]
-    run(server, f"poster remove {NEWS} example.com")
+    run(server, f"poster remove {NEWS} example.com --open")
 
 
 def test_backups_and_migrations_carry_the_rules(site):
@@ -271,7 +288,7 @@ def test_the_api_keeps_every_kind_of_rule(site):
     api.token = site.json("token", "create", "reader", "--scope", "read")["token"]
     assert api.get("policy", "relay-recipients") == [{"pattern": "example.com", "author": "site"}]
     assert api.status("DELETE", "policy", "relay-recipients", "example.com") == 403
-    assert all_rules(site.server) == ["relay-recipient example.com"]
+    assert all_rules(site.server) == [f"poster {NEWS} {ANN} removed", "relay-recipient example.com"]
 
 
 @pytest.mark.parametrize("pattern", ["198.51.100.1-198.51.100.20", "198.51.100.1-20", "198.51.100", "198.51.100.", "198.51.100.*",

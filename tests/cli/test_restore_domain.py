@@ -65,7 +65,7 @@ def test_nothing_goes_to_another_person(site):
     site.run("backup", site.backups / "domain")
     for item in site.json("alias", "list"):
         site.run("alias", "remove", "--type", item["type"], item["address"], item["target"])
-    site.run("poster", "remove", BOARD, ANN)
+    site.run("poster", "remove", BOARD, ANN, "--open")
     for user in (ANN, CY):
         site.run("user", "remove", user)
     site.add(ANN, f"help@{DOMAIN}")
@@ -310,7 +310,7 @@ def test_a_rule_that_named_a_removed_user_gives_the_next_holder_nothing(site):
     site.add(BOB)
     site.run("backup", site.backups / "domain")
     site.run("alias", "remove", "--type", "group", BOARD, ANN)
-    site.run("poster", "remove", BOARD, BOB)
+    site.run("poster", "remove", BOARD, BOB, "--open")
     assert site.json("poster", "list") == []
     restore(site)
     assert [item["state"] for item in site.json("poster", "list")] == ["removed"]

@@ -79,7 +79,7 @@ def check_rules_follow_a_rename_and_end_with_the_user(site):
     site.add(CY)
     assert all_rules(server) == left and rules_in(site.json("user", "show", CY)) == {}
     until(lambda: all_rules(site.twin) == left)
-    assert "open to all" in run(site.twin, f"poster remove {NEWS} {CY}")
+    run(site.twin, f"poster remove {NEWS} {CY} --open")
     until(lambda: rows(server, "poster list") == [])
 
 

@@ -70,13 +70,16 @@ const posters = ruleList({
   route: "/policy/posters",
   help: "A group that has posters refuses mail from everyone else.",
   whenEmpty: "Anyone can write to every group. Add a poster to restrict one.",
-  columns: [["Group", (rule) => rule.group, "title"], ["Poster", (rule) => [rule.who, rule.state === "removed" && [" ", badge("Removed user")]]]],
+  columns: [["Group", (rule) => rule.group, "title"], ["Poster", (rule) => [rule.who, rule.state === "removed" && [" ", badge("Removed")]]]],
   add: () => ["poster add", "Add poster", {
     fields: [["group", "Group"], ["who", "Poster", { hint: "A user, a group, a local domain or a network." }]],
     run: ({ group, who }) => ask("PUT", path("policy", "posters", group, who)),
   }],
-  remove: ({ group, who }) => removal("poster remove", `Remove ${who} from the posters of ${group}? A group without posters is open to everyone.`,
-    () => path("policy", "posters", group, who)),
+  remove: ({ group, who, state }) => (state === "removed"
+    ? removal("poster remove", `Remove this entry? If ${group} has no other poster, everyone can then write to it.`,
+      () => query(path("policy", "posters", group, who), { open: "true" }))
+    : removal("poster remove", `Remove ${who} from the posters of ${group}? The group stays closed to everyone else.`,
+      () => path("policy", "posters", group, who))),
 });
 
 const forwarding = ruleList({

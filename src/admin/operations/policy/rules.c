@@ -402,12 +402,38 @@ int ph_op_rule_add(struct ph_operation *op)
                                                                               : PH_OK;
 }
 
+/* Leaves the group closed, also when the command is repeated. One name can select a poster and a removed one. */
+static int remove_poster(struct request *request)
+{
+    bool has_dropped = false;
+    for (const struct ph_rule *rule = request->rules; rule != NULL; rule = rule->next) {
+        if (!ph_rule_is_removed(&request->job, rule->key)) {
+            const struct ph_rule one = {rule->subject, rule->key, rule->value, .author = rule->author};
+            PH_TRY(ph_rules_drop(&request->job, PH_RULE_POSTER, PH_RULE_KEY, &one));
+            has_dropped = true;
+        }
+    }
+    if (has_dropped) {
+        return PH_OK;
+    }
+    for (const struct ph_rule *rule = posters_of(request); rule != NULL; rule = rule->next) {
+        if (!ph_rule_is_removed(&request->job, rule->key)) {
+            return store_selected(request, true);
+        }
+    }
+    return ph_fail(request->job.err, PH_ENOTFOUND,
+                   "the poster is removed already, and the group is closed; --open opens it to all");
+}
+
 int ph_op_rule_remove(struct ph_operation *op)
 {
     struct request request;
     PH_TRY(read_request(op, PH_RULE_VALUE, &request));
     PH_TRY(each_subject(&request, select_existing));
     const enum ph_account_state kind = request.type->kind;
+    if (kind == PH_RULE_POSTER && !ph_op_flag(op, "open")) {
+        return remove_poster(&request);
+    }
     for (const struct ph_rule *rule = request.rules; rule != NULL; rule = rule->next) {
         PH_TRY(ph_withdrawn_note_rule(&request.job, kind, rule));
     }
@@ -415,9 +441,6 @@ int ph_op_rule_remove(struct ph_operation *op)
     if (request.rules != NULL && (kind == PH_RULE_DEPUTY || kind == PH_RULE_SEND_AS)) {
         ph_op_warn_of_remaining_access(op, ph_rule_name_of(&request.job, request.rules->subject),
                                        ph_rule_name_of(&request.job, request.rules->key), PH_BYTES(""));
-    }
-    if (request.type->kind == PH_RULE_POSTER && posters_of(&request) == NULL) {
-        ph_op_warn(op, "that was the last poster, so the group is open to all");
     }
     return PH_OK;
 }
