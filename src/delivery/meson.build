@@ -15,6 +15,7 @@ sources = files(
   'filing/filing.c',
   'filing/filter.c',
   'filing/folders.c',
+  'filing/held_copies.c',
   'filing/redirect.c',
   'filing/room.c',
   'filing/script_threads.c',

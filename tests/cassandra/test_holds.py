@@ -27,6 +27,10 @@ def test_a_rename_keeps_the_hold(make_site):
     holds.check_a_rename_keeps_the_hold(make_site("deferred"))
 
 
+def test_mail_that_is_passed_on_stays_in_the_vault(make_site):
+    holds.check_mail_that_is_passed_on_stays_in_the_vault(make_site("deferred"))
+
+
 @pytest.mark.long
 def test_replace_uses_the_vault(make_site):
     holds.check_replace_uses_the_vault(make_site("deferred", vault={"days": 7}))

@@ -41,6 +41,10 @@ def test_a_rename_keeps_the_hold(site):
     holds.check_a_rename_keeps_the_hold(site)
 
 
+def test_mail_that_is_passed_on_stays_in_the_vault(site):
+    holds.check_mail_that_is_passed_on_stays_in_the_vault(site)
+
+
 def test_replace_uses_the_vault(stack):
     holds.check_replace_uses_the_vault(Site(stack, {"vault": {"days": 7}}))
 

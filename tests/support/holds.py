@@ -278,3 +278,25 @@ def check_replace_uses_the_vault(site):
     with imap(site, ANN) as client:
         Deleter(site, ANN, client).by_replace("Drafts")
     assert vault(site, ANN) == ["by_replace"]
+
+
+def check_mail_that_is_passed_on_stays_in_the_vault(site):
+    site.add(ANN, BOB)
+    site.put_script(ANN, 'redirect "far@example.net";')
+    assert site.receive(ANN, "before") == 250
+    place(site, ANN)
+    scripts = {"outside": 'redirect "far@example.net";', "local": f'redirect "{BOB}";', "discarded": "discard;",
+               "kept": f'redirect "{BOB}"; keep;'}  # fmt: skip
+    for subject, script in scripts.items():
+        site.put_script(ANN, script)
+        assert site.receive(ANN, subject) == 250
+    site.server.alias_add(ANN, "far@example.net", "forward")
+    assert site.receive(ANN, "forwarded") == 250
+    site.put_script(BOB, f'redirect "{ANN}";')
+    assert site.receive(BOB, "through") == 250
+    assert vault(site, ANN) == ["discarded", "forwarded", "local", "outside", "through"] and vault(site, BOB) == []
+    assert site.inbox(ANN) == ["kept"] and site.inbox(BOB) == ["kept", "local"]
+    [found] = site.json("search", "--subject", "forwarded")["matches"]
+    assert (found["user"], found["vault"]) == (ANN, True)
+    site.run("deleted", "restore", ANN, found["id"])
+    assert site.inbox(ANN) == ["forwarded", "kept"]

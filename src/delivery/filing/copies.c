@@ -182,10 +182,18 @@ struct copies {
     struct ph_buf prefix;
     struct ph_bytes common;
     uint64_t header_from;
+    const struct ph_target_set *held; /* these follow the delivery's targets */
     unsigned next_target;
     const struct ph_filed_copy *next_copy; /* of the target before next_target; NULL: it has no more */
     unsigned added;
 };
+
+static const struct ph_delivery_target *target_at(const struct ph_delivery *delivery,
+                                                  const struct copies *copies, unsigned index)
+{
+    return index < delivery->targets.count ? &delivery->targets.list[index]
+                                           : &copies->held->list[index - delivery->targets.count];
+}
 
 /* Advances to the next copy, and returns its target. *OUT_FILED is NULL for a plain copy. */
 static const struct ph_delivery_target *next_copy(struct ph_delivery *delivery, struct copies *copies,
@@ -195,7 +203,7 @@ static const struct ph_delivery_target *next_copy(struct ph_delivery *delivery, 
         struct ph_bytes users[PH_ACCOUNTS_PREFETCH_MAX];
         ph_inboxes_prefetch(delivery->shared->options.mailboxes, users,
                             ph_delivery_prefetch_window(delivery, copies->next_target, users));
-        const struct ph_delivery_target *one = &delivery->targets.list[copies->next_target++];
+        const struct ph_delivery_target *one = target_at(delivery, copies, copies->next_target++);
         if (ph_delivery_target_is_out(one)) {
             continue;
         }
@@ -207,7 +215,7 @@ static const struct ph_delivery_target *next_copy(struct ph_delivery *delivery, 
     }
     *out_filed = copies->next_copy;
     copies->next_copy = copies->next_copy->next;
-    return &delivery->targets.list[copies->next_target - 1];
+    return target_at(delivery, copies, copies->next_target - 1);
 }
 
 static int add_copy(struct ph_delivery *delivery, struct ph_plan *plan, struct copies *copies,
@@ -298,8 +306,8 @@ static int store_batch_retrying(struct ph_delivery *delivery, struct ph_db *db, 
 }
 
 /* Stores all batches but the last, and adds the last one to the delivery's plan. */
-static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struct span added,
-                     uint64_t header_from, uint64_t now_us)
+static int make_plan(struct ph_delivery *delivery, const struct ph_target_set *held, struct ph_bytes common,
+                     struct span added, uint64_t header_from, uint64_t now_us)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     struct ph_db *db = ph_mailboxes_db(options->mailboxes);
@@ -312,6 +320,7 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
         .prefix = PH_BUF(common.len + PH_COPY_TRACE_BYTES_MAX),
         .common = common,
         .header_from = header_from,
+        .held = held,
     };
     summarize(delivery, ph_bytes_first(ph_bytes_from(common, added.at), added.len), &copies.append);
     unsigned left = 0;
@@ -320,6 +329,7 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
         left += ph_delivery_target_is_out(one) ? 0 : ph_filing_copy_count(one);
     }
     delivery->outgoing.hold_copy = left > 0 ? NULL : delivery->outgoing.hold_copy;
+    left += held->count;
     const struct ph_blob_content whole = {
         .prefix = delivery->is_all_body ? PH_BYTES("\r\n") : PH_BYTES(""),
         .spool = &delivery->spool,
@@ -354,8 +364,13 @@ int ph_filing_store(struct ph_delivery *delivery, const struct ph_trace *trace)
     if (rc == PH_OK) {
         rc = ph_delivery_take_room(delivery, common.len + delivery->spool.size - return_path_end);
     }
-    if (rc == PH_OK && delivery->targets.count > 0) {
-        rc = make_plan(delivery, input.common, added, return_path_end, now_us);
+    PH_LOCAL(ph_target_set_fini) struct ph_target_set held = {0};
+    rc = rc == PH_OK ? ph_filing_find_held(delivery, &held) : rc;
+    if (rc == PH_OK && held.count > 0 && ph_delivery_is_only_queued(delivery)) {
+        rc = ph_delivery_summarize_again(delivery, NULL);
+    }
+    if (rc == PH_OK && delivery->targets.count + held.count > 0) {
+        rc = make_plan(delivery, &held, input.common, added, return_path_end, now_us);
     }
     ph_buf_fini(&common);
     return rc;

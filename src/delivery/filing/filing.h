@@ -53,7 +53,7 @@ struct ph_filing {
     struct ph_filing_event *events;
     const char *error;                /* the first one; NULL: none */
     bool skips_auto_reply;            /* the script has its own vacation action, or discards the message */
-    struct ph_passed_address *passed; /* by redirects, for the journal */
+    struct ph_passed_address *passed; /* by redirects, for the journal and legal holds */
 };
 
 static inline unsigned ph_filing_copy_count(const struct ph_delivery_target *target)
@@ -78,6 +78,11 @@ struct ph_filing_input {
 
 /* Decides the filing, takes the quota, and adds the local copies to the delivery's plan. */
 int ph_filing_store(struct ph_delivery *delivery, const struct ph_trace *trace) PH_MUST_USE;
+
+/* ---- held_copies.c ---- */
+
+/* Adds to HELD a target for each user under a legal hold who accepts the message and keeps no copy. Its one copy is in the vault. */
+int ph_filing_find_held(struct ph_delivery *delivery, struct ph_target_set *held) PH_MUST_USE;
 
 /* ---- addresses.c ---- */
 

@@ -7,6 +7,7 @@
  * address of an isolated domain leads stays private too: a journal of another customer lists only that address.
  */
 #include "account/domain_settings.h"
+#include "account/holds.h"
 #include "base/local.h"
 #include "base/text/idna.h"
 #include "base/text/spelling.h"
@@ -178,7 +179,9 @@ struct ph_passed_address *ph_journal_keep_passed(struct ph_delivery *delivery,
                                                  struct ph_passed_address *list)
 {
     struct ph_arena *arena = &delivery->arena;
-    if (targets->passed == NULL || !ph_rules_exist(delivery->shared->options.accounts, PH_RULE_SETTING)) {
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
+    if (targets->passed == NULL ||
+        !(ph_rules_exist(accounts, PH_RULE_SETTING) || ph_holds_may_exist(accounts))) {
         return list;
     }
     for (const struct ph_passed_address *one = targets->passed; one != NULL; one = one->next) {

@@ -7,6 +7,7 @@
 
 #include "mailbox/changes/log.h"
 #include "mailbox/email/email_index.h"
+#include "mailbox/hidden.h"
 #include "mailbox/history.h"
 #include "mailbox/listener.h"
 #include "mailbox/mailbox-private.h"
@@ -306,7 +307,10 @@ int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *ac
         .sender = message->sender,
         .ids = {&message->message_id, 0, 1},
     };
-    ph_history_tell(mailboxes, access, &stored, plan);
+    if (!message->has_sender ||
+        !ph_hidden_is(user)) { /* a delivery into the vault would reveal a legal hold */
+        ph_history_tell(mailboxes, access, &stored, plan);
+    }
     ph_james_usage_add(mailboxes, user, &usage, plan);
     return message->origin == NULL || is_owner ? add_rows(mailboxes, message, &mailbox.id, plan, err)
                                                : add_allowed(mailboxes, access, message, &mailbox, plan, err);

@@ -37,7 +37,7 @@ int ph_vault_keep_held(struct ph_mailboxes *mailboxes, const struct ph_mailbox *
 int ph_vault_keep_replaced(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
                            const struct ph_uuid *id, unsigned flags, struct ph_error *err) PH_MUST_USE;
 
-/* Marks a held message that was restored. No other copy has this flag, and the next deletion clears it (mailbox/message/copy.h). */
+/* Marks a held message that was restored, or that was delivered into the vault. No other copy has this flag, and the next deletion clears it (mailbox/message/copy.h). */
 enum { PH_VAULT_RESTORED = PH_FLAG_DELETED };
 
 struct ph_vault_item {
