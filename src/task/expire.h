@@ -10,6 +10,8 @@
  *     elsewhere, under a rule              the grace period: PH_EXPIRE_GRACE_DAYS, or the period if that is shorter
  *     elsewhere, with one age              not at all
  *
+ * A run with one age leaves what ph_retention_protects names.
+ *
  * A rule can also follow the Expires field. A message that had expired before its arrival then waits PH_EXPIRE_GRACE_DAYS.
  *
  * A message whose row has no date stays; ph_denormalize_run fills it in. A run of the rules for the whole site resumes after the last

@@ -75,13 +75,31 @@ static const struct ph_rule *rule_after_change(struct visit *v, bool *out_is_con
 }
 
 /* During and after a rename, a name may not lead to its account's rules, among them an exemption. */
-static const struct ph_rule *find_rule(struct visit *v, bool *out_is_concerned)
+static bool has_settled_name(const struct visit *v)
 {
     struct ph_account_states *states = ph_accounts_states(v->e->options->accounts);
     const struct ph_bytes user = v->folder->mailbox.user;
+    return ph_account_check_not_moving(states, user, NULL) == PH_OK &&
+           !ph_account_state_get(states, PH_ACCOUNT_RENAMED, user, NULL, NULL);
+}
+
+/* For a run with one age. Nothing protects a mailbox that is named together with its user. */
+static bool is_protected(struct visit *v)
+{
+    const struct ph_expire_options *options = v->e->options;
+    const enum ph_scope_level level = options->user.len > 0     ? PH_SCOPE_USER
+                                      : options->domain.len > 0 ? PH_SCOPE_DOMAIN
+                                                                : PH_SCOPE_SITE;
+    const struct ph_rule *rule =
+        ph_retention_find(options->accounts, v->folder->mailbox.user, &v->folder->level, NULL, &v->arena);
+    return ph_retention_protects(rule, level, options->mailbox.len > 0) ||
+           (level != PH_SCOPE_USER && !has_settled_name(v));
+}
+
+static const struct ph_rule *find_rule(struct visit *v, bool *out_is_concerned)
+{
     const struct ph_rule *rule = rule_after_change(v, out_is_concerned);
-    *out_is_concerned = *out_is_concerned && ph_account_check_not_moving(states, user, NULL) == PH_OK &&
-                        !ph_account_state_get(states, PH_ACCOUNT_RENAMED, user, NULL, NULL);
+    *out_is_concerned = *out_is_concerned && has_settled_name(v);
     return *out_is_concerned ? rule : NULL;
 }
 
@@ -107,14 +125,14 @@ static bool set_period(struct visit *v, bool *out_is_concerned)
                                               ph_mailboxes_separator(options->mailboxes), &v->e->arena);
     }
     v->wait_ms = v->folder->is_bin ? v->age_ms : v->grace_ms;
-    return true;
+    return options->follows_rules || !is_protected(v);
 }
 
 static bool has_same_period(struct visit *v)
 {
     bool is_concerned = false;
     if (!v->e->options->follows_rules) {
-        return true;
+        return !is_protected(v);
     }
     const struct ph_rule *rule = find_rule(v, &is_concerned);
     return ph_retention_days(rule) * DAY_MS == v->age_ms &&

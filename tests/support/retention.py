@@ -82,6 +82,24 @@ def check_precedence(site):
     assert sum(map(len, site.folders(ANN).values())) == 6  # all were imported just now
 
 
+def expiring(site, *words):
+    return sorted((item["user"], item["mailbox"]) for item in site.json("expire", *words, "--age", "365d", "--dry-run"))
+
+
+def check_expire_leaves_what_is_exempt_unless_it_is_named(site):
+    site.add(ANN, BOB)
+    import_old(site, ANN, "INBOX")
+    import_old(site, BOB, "INBOX", "Legal")
+    site.run("retention", "set", ANN, "never", "--yes")
+    site.run("retention", "set", DOMAIN, "never", "--mailbox", "Legal", "--yes")
+    assert expiring(site, "all") == expiring(site, DOMAIN) == expiring(site, BOB) == [(BOB, "INBOX")]
+    assert expiring(site, ANN) == [(ANN, "INBOX")]
+    assert expiring(site, "all", "--mailbox", "Legal") == [] and expiring(site, DOMAIN, "--mailbox", "Legal") == [(BOB, "Legal")]
+    site.run("task", "await", Lists(site.server).request("DELETE", "messages", olderThan="365d")["taskId"])
+    site.run("expire", "all", "--age", "365d", "--yes")
+    assert (list(site.folders(ANN)), list(site.folders(BOB))) == (["INBOX"], ["Legal"])
+
+
 def check_rules_follow_their_owner(site):
     site.add(ANN)
     site.server.domain_add("other.example")

@@ -35,6 +35,17 @@ bool ph_retention_deletes(const struct ph_rule *rule)
     return ph_retention_days(rule) > 0 || ph_retention_follows_expires(rule);
 }
 
+bool ph_retention_protects(const struct ph_rule *rule, enum ph_scope_level level, bool names_mailbox)
+{
+    if (rule == NULL || ph_retention_deletes(rule)) {
+        return false;
+    }
+    const enum ph_scope_level own = ph_bytes_eq(rule->subject, PH_BYTES(PH_RULE_SITE)) ? PH_SCOPE_SITE
+                                    : ph_bytes_starts(rule->subject, PH_BYTES("@"))    ? PH_SCOPE_DOMAIN
+                                                                                       : PH_SCOPE_USER;
+    return level > own || (!is_for_all(rule) && !names_mailbox);
+}
+
 /* ---- The rule of a mailbox ---- */
 
 enum { NO_MATCH = INT32_MAX, MATCHES_ALL = NO_MATCH - 1 };

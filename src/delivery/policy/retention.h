@@ -37,6 +37,9 @@ const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_
 /* Returns the site's rule in SCOPE that deletes mail sooner than RULE would in the mailbox that RULE names, or NULL. */
 const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
                                                  const struct ph_rule *rule, struct ph_arena *arena);
+/* Reports whether RULE, which applies to a mailbox and may be NULL, protects it from a deletion by age. The command has named a user, a
+ * domain or the site, as LEVEL says, and with NAMES_MAILBOX a mailbox. An exemption yields only to a command that is as specific as it is. */
+bool ph_retention_protects(const struct ph_rule *rule, enum ph_scope_level level, bool names_mailbox);
 /* Returns the period of RULE, or 0 if it is NULL or has none. */
 unsigned ph_retention_days(const struct ph_rule *rule);
 /* Reports whether RULE, which may be NULL, deletes a message at the date in its Expires field. */

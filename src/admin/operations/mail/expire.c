@@ -4,6 +4,7 @@
 
 #include "admin/account/account_data.h"
 #include "admin/core/time_range.h"
+#include "base/local.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 
@@ -144,11 +145,22 @@ static int run(struct ph_operation *op, struct ph_expire_options *options)
     return result == PH_OK && is_missing ? report_missing_mailbox(op, options) : result;
 }
 
+/* A deletion must know every exemption that any server has acknowledged. */
+static int learn_rules(struct ph_operation *op, bool is_preview)
+{
+    return is_preview ? ph_account_learn_changes(op->admin, op->err)
+                      : ph_account_states_confirm(ph_accounts_states(op->admin->accounts), op->err);
+}
+
 int ph_op_expire(struct ph_operation *op)
 {
     struct ph_expire_options options = {0};
-    int result = read_arguments(op, &options);
-    return result != PH_OK || op->is_rehearsal ? result : run(op, &options);
+    PH_TRY(read_arguments(op, &options));
+    if (op->is_rehearsal) {
+        return PH_OK;
+    }
+    PH_TRY(learn_rules(op, ph_op_flag(op, "dry-run")));
+    return run(op, &options);
 }
 
 /* All of one mailbox, which stays. */
@@ -186,8 +198,7 @@ static int follow_rules(struct ph_operation *op, bool is_preview)
     if (result != PH_OK || op->is_rehearsal) {
         return result;
     }
-    result = is_preview ? ph_account_learn_changes(op->admin, op->err)
-                        : ph_account_states_confirm(ph_accounts_states(op->admin->accounts), op->err);
+    result = learn_rules(op, is_preview);
     return result == PH_OK ? run(op, &options) : result;
 }
 
