@@ -16,6 +16,7 @@
 struct ph_imap_context {
     struct ph_mailboxes *mailboxes;
     struct ph_blob_store *blobs;
+    struct ph_accounts *accounts;
     struct ph_auth *auth;
     const char *hostname; /* in the greeting */
     /* Passwords in clear are accepted without TLS from here (and over unix sockets) only. */

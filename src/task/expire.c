@@ -4,6 +4,7 @@
 #include "base/text/spelling.h"
 #include "mailbox/tree/uses.h"
 #include "task/expire-private.h"
+#include "task/expire_journals.h"
 
 enum { OUT_OF_BUDGET = 1, BUDGET_PER_MAILBOX = 20, NAME_BYTES_MAX = 4096 };
 
@@ -12,6 +13,7 @@ struct run {
     struct ph_by by;
     struct ph_bytes user;
     struct ph_expire_folders folders;
+    struct ph_expire_journals journals;
     bool has_folders;
     size_t next_folder;
     uint64_t folders_read;
@@ -44,12 +46,19 @@ static int expire_folders(void *ctx, struct ph_error *err)
 {
     struct run *run = ctx;
     const struct ph_expire_options *options = run->e.options;
+    const struct ph_rule *journal = NULL;
     int result = run->has_folders ? PH_OK
                                   : ph_expire_folders_read(options->mailboxes, run->user, &run->e.arena,
                                                            &run->folders, err);
     run->has_folders = result == PH_OK;
+    /* A journal protects only from what does not name its user. */
+    if (result == PH_OK && (options->follows_rules || options->user.len == 0)) {
+        result = ph_expire_journals_find(&run->journals, options->accounts, options->subaddress_separator,
+                                         run->user, &journal, err);
+    }
     while (result == PH_OK && run->next_folder < run->folders.list.count) {
-        const struct ph_expire_folder *folder = &run->folders.list.items[run->next_folder];
+        struct ph_expire_folder *folder = &run->folders.list.items[run->next_folder];
+        folder->level.journal = journal;
         if (options->mailbox.len == 0 || ph_unicode_eq(folder->mailbox.name, options->mailbox)) {
             result = ph_expire_mailbox(&run->e, folder);
         }
@@ -175,11 +184,13 @@ int ph_expire_run(const struct ph_expire_options *options, struct ph_expire_coun
     const bool was_bulk = ph_db_set_bulk(true);
     ph_long_walk_begin(&run.e.walk);
     ph_arena_init(&run.e.arena, 0);
+    ph_expire_journals_init(&run.journals);
     int result = options->user.len > 0 ? expire_user(options->user, &run) : expire_users(&run);
     if (result == PH_OK && run.damage.code != PH_OK) {
         *err = run.damage;
         result = run.damage.code;
     }
+    ph_expire_journals_fini(&run.journals);
     ph_arena_fini(&run.e.arena);
     ph_array_fini(&run.folders.list);
     ph_buf_fini(&run.finished);

@@ -53,11 +53,12 @@ struct ph_expire_options {
     struct ph_accounts *accounts;
     struct ph_mailboxes *mailboxes;
     const struct ph_clock *clock;
-    struct ph_bytes user;    /* empty: all of DOMAIN */
-    struct ph_bytes domain;  /* empty: all */
-    struct ph_bytes mailbox; /* only this one; empty: all */
-    uint64_t age_ms;         /* without `follows_rules`; 0: every message, also one without a date */
-    bool follows_expires;    /* instead of an age; no message waits */
+    char subaddress_separator; /* for the addresses of journals */
+    struct ph_bytes user;      /* empty: all of DOMAIN */
+    struct ph_bytes domain;    /* empty: all */
+    struct ph_bytes mailbox;   /* only this one; empty: all */
+    uint64_t age_ms;           /* without `follows_rules`; 0: every message, also one without a date */
+    bool follows_expires;      /* instead of an age; no message waits */
     bool follows_rules;
     /* For a dry run of the rules: one that is about to be stored, or with an empty value to be removed. Only the mailboxes that it
      * concerns are counted. May be NULL. */

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/expire_folders.h"
 
+#include "base/local.h"
+#include "base/text/spelling.h"
 #include "mailbox/name.h"
+#include "mailbox/tree/manage.h"
 #include "mailbox/tree/notes.h"
 #include "mailbox/tree/uses.h"
 
@@ -78,12 +81,15 @@ static bool take_number(struct ph_bytes *rest, uint64_t *out_number)
 
 static void take_note(const struct ph_note *note, void *ctx)
 {
-    struct ph_expire_folder *folder = find(ctx, ph_bytes_of(&note->mailbox, sizeof note->mailbox));
+    const struct reading *reading = ctx;
+    struct ph_expire_folder *folder = find(reading, ph_bytes_of(&note->mailbox, sizeof note->mailbox));
     struct ph_bytes rest = note->value;
     struct ph_expire_horizon horizon = {0};
     uint64_t moved_ms = 0;
     if (folder != NULL && note->kind == PH_NOTE_MOVED && take_number(&rest, &moved_ms)) {
         folder->moved_ms = moved_ms;
+    } else if (folder != NULL && note->kind == PH_NOTE_FORMER_RULE) {
+        folder->level.former = ph_arena_bytes(reading->arena, note->value);
     } else if (folder != NULL && note->kind == PH_NOTE_HORIZON && take_number(&rest, &horizon.age_ms) &&
                take_number(&rest, &horizon.wait_ms) && take_number(&rest, &horizon.read_ms) &&
                take_number(&rest, &horizon.last_uid)) {
@@ -139,7 +145,54 @@ int ph_expire_folders_read(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     result = result == PH_OK ? ph_notes_list(mailboxes, user, take_note, &reading, err) : result;
     build_index(&reading, true);
     for (size_t i = 0; i < folders->list.count; i++) {
-        add_levels(&reading, &folders->list.items[i]);
+        struct ph_expire_folder *folder = &folders->list.items[i];
+        add_levels(&reading, folder);
+        folder->level.former = folder->is_bin ? PH_BYTES("") : folder->level.former;
     }
     return result;
+}
+
+/* ---- Renaming ---- */
+
+static bool is_within(const struct ph_mailbox_level *level, struct ph_bytes name)
+{
+    while (level != NULL && !ph_unicode_eq(level->name, name)) {
+        level = level->parent;
+    }
+    return level != NULL;
+}
+
+/* A note changes nothing while the mailbox has its name, so the rename may still fail. */
+static int note_rules(struct ph_accounts *accounts, struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                      struct ph_bytes from, struct ph_error *err)
+{
+    struct ph_plan plan;
+    PH_LOCAL_ARENA(arena);
+    ph_plan_init(&plan, &arena);
+    struct ph_expire_folders folders = {0};
+    int result = ph_mailbox_name_canonical(from, &arena, &from, err);
+    if (result == PH_OK &&
+        !ph_mailbox_name_is_inbox(from)) { /* INBOX keeps its name, and only its messages move */
+        result = ph_expire_folders_read(mailboxes, user, &arena, &folders, err);
+    }
+    for (size_t i = 0; result == PH_OK && i < folders.list.count; i++) {
+        const struct ph_expire_folder *folder = &folders.list.items[i];
+        const struct ph_rule *rule = !folder->is_bin && is_within(&folder->level, from)
+                                         ? ph_retention_find(accounts, user, &folder->level, NULL, &arena)
+                                         : NULL;
+        if (ph_retention_is_specific(rule) && !ph_bytes_eq(rule->key, folder->level.former)) {
+            ph_note_put(user, &(struct ph_note){PH_NOTE_FORMER_RULE, folder->mailbox.id, rule->key}, &plan);
+        }
+    }
+    ph_array_fini(&folders.list);
+    return result == PH_OK && plan.count > 0 ? ph_db_apply(ph_mailboxes_db(mailboxes), &plan, err) : result;
+}
+
+int ph_expire_folders_rename(struct ph_accounts *accounts, struct ph_mailboxes *mailboxes,
+                             const struct ph_access *access, struct ph_bytes user, struct ph_bytes from,
+                             struct ph_bytes to, struct ph_error *err)
+{
+    PH_TRY(ph_rules_exist(accounts, PH_RULE_RETENTION) ? note_rules(accounts, mailboxes, user, from, err)
+                                                       : PH_OK);
+    return ph_mailbox_rename(mailboxes, access, user, from, to, err);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A user's mailboxes, with what expiry needs to know about each. Threads: one at a time. Only reading blocks. */
+/* A user's mailboxes, with what expiry needs to know about each. Threads: one at a time. Reading and renaming block. */
 #ifndef PH_TASK_EXPIRE_FOLDERS_H
 #define PH_TASK_EXPIRE_FOLDERS_H
 
@@ -35,5 +35,11 @@ int ph_expire_folders_read(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                            struct ph_expire_folders *folders, struct ph_error *err) PH_MUST_USE;
 void ph_expire_horizon_put(const struct ph_mailbox *mailbox, const struct ph_expire_horizon *horizon,
                            struct ph_plan *plan);
+
+/* Renames as ph_mailbox_rename does. It first notes the rule of each mailbox that moves, which then still applies outside Trash and Junk
+ * (delivery/policy/retention.h). */
+int ph_expire_folders_rename(struct ph_accounts *accounts, struct ph_mailboxes *mailboxes,
+                             const struct ph_access *access, struct ph_bytes user, struct ph_bytes from,
+                             struct ph_bytes to, struct ph_error *err) PH_MUST_USE;
 
 #endif

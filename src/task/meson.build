@@ -4,6 +4,7 @@ sources = files(
   'denormalize.c',
   'expire.c',
   'expire_folders.c',
+  'expire_journals.c',
   'expire_mailbox.c',
   'id_filter.c',
   'long_walk.c',

@@ -9,6 +9,7 @@ import uuid
 
 from support import logins
 from support.customers import ANN, BOB, imap
+from support.jmap import Jmap
 from support.lists import Lists
 from support.posthouse import IS_ENCRYPTED
 from support.process import until
@@ -98,6 +99,38 @@ def check_expire_leaves_what_is_exempt_unless_it_is_named(site):
     site.run("task", "await", Lists(site.server).request("DELETE", "messages", olderThan="365d")["taskId"])
     site.run("expire", "all", "--age", "365d", "--yes")
     assert (list(site.folders(ANN)), list(site.folders(BOB))) == (["INBOX"], ["Legal"])
+
+
+def check_a_renamed_mailbox_keeps_a_longer_rule(site):
+    site.add(ANN)
+    import_old(site, ANN, "Legal", "Legal.Case", "Legal.Waste", "Archive", "Lists", "Other")
+    for days, target in [("30", "*"), ("never", "Legal"), ("100", "\\Archive"), ("7", "Lists")]:
+        site.run("retention", "set", DOMAIN, days, "--mailbox", target, "--yes")
+    until(lambda: len(rules(site.twin)) == 4)
+    imap(site, ANN, "RENAME Legal Law", "RENAME Law.Case Case", "RENAME Law.Waste Trash.Waste", "RENAME Archive Old",
+         "RENAME Lists News", "RENAME Other Lists.Other")  # fmt: skip
+    with Jmap(site.server.address("jmap", "none"), ANN, PASSWORD) as jmap:
+        [box] = [box["id"] for box in jmap.call("Mailbox/get")["list"] if box["name"] == "Case"]
+        assert list(jmap.call("Mailbox/set", update={box: {"name": "Closed"}})["updated"]) == [box]
+    assert rules_by_mailbox(site, ANN) == {"Old": f"{DOMAIN}, \\Archive, 100 days", "News": f"{DOMAIN}, *, 30 days",
+                                           "Trash.Waste": f"{DOMAIN}, *, 30 days", "Lists.Other": f"{DOMAIN}, Lists, 7 days"}  # fmt: skip
+    assert not {(ANN, "Law"), (ANN, "Closed")} & set(expiring(site, "all"))
+    site.run("retention", "remove", DOMAIN, "--mailbox", "Legal", "--yes")
+    assert {"Law", "Closed"} <= set(rules_by_mailbox(site, ANN))
+
+
+def check_a_journal_is_exempt_unless_its_user_is_named(site):
+    site.add(ANN, BOB, CY)
+    for user in (ANN, BOB, CY):
+        import_old(site, user, "INBOX")
+    site.server.alias_add(f"journal@{DOMAIN}", BOB)
+    site.run("policy", "set", "all", "journal", ANN)
+    site.run("policy", "set", CY, "journal", f"journal@{DOMAIN}")
+    assert expiring(site, "all") == [(CY, "INBOX")] and expiring(site, ANN) == [(ANN, "INBOX")]
+    site.run("retention", "set", DOMAIN, "30", "--yes")
+    assert [item["user"] for item in site.json("retention", "preview")] == [CY]
+    site.run("retention", "set", ANN, "90", "--yes")
+    assert rules_by_mailbox(site, ANN) == {"INBOX": f"{ANN}, *, 90 days"}
 
 
 def check_rules_follow_their_owner(site):

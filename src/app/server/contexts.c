@@ -101,6 +101,7 @@ void ph_server_fill_contexts(struct ph_server *server)
         .login_timeout_ms = root->pop3.login_seconds * 1000U,
     };
     server->imap = (struct ph_imap_context){
+        .accounts = server->layers.accounts,
         .mailboxes = server->layers.mailboxes,
         .blobs = server->layers.blobs,
         .auth = server->layers.auth,

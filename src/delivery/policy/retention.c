@@ -113,8 +113,36 @@ static const struct ph_rule *find(struct ph_accounts *accounts, const struct ph_
             const bool is_replaced = has_change && ph_bytes_eq(rule->key, change->key);
             best = is_replaced || rule->author > last_author ? best : better(best, rule, mailbox);
         }
+        if (best == NULL && level == PH_SCOPE_USER && mailbox->journal != NULL &&
+            mailbox->journal->author <= last_author) {
+            best = mailbox->journal;
+        }
     }
     return best;
+}
+
+static const struct ph_rule *find_binding(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                          const struct ph_mailbox_level *mailbox,
+                                          const struct ph_rule *change, struct ph_arena *arena)
+{
+    const struct ph_rule *best = find(accounts, scope, mailbox, change, PH_AUTHOR_USER, arena);
+    const struct ph_rule *of_site = best == NULL || best->author == PH_AUTHOR_SITE
+                                        ? NULL
+                                        : find(accounts, scope, mailbox, change, PH_AUTHOR_SITE, arena);
+    return ph_retention_weakens(best, of_site) ? of_site : best;
+}
+
+/* Returns a mailbox with the name or the special use in the KEY of a rule. */
+static struct ph_mailbox_level mailbox_of(struct ph_bytes key)
+{
+    const struct ph_bytes target = ph_bytes_from(key, strlen(PH_RETENTION_PREFIX));
+    return (struct ph_mailbox_level){
+        target, ph_bytes_starts(target, PH_BYTES("\\")) ? ph_use_find(ph_bytes_from(target, 1)) : 0};
+}
+
+bool ph_retention_is_specific(const struct ph_rule *rule)
+{
+    return rule != NULL && !is_for_all(rule);
 }
 
 const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_bytes user,
@@ -122,19 +150,33 @@ const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_
                                         struct ph_arena *arena)
 {
     const struct ph_scope scope = ph_scope_of(accounts, user, user, arena);
-    const struct ph_rule *best = find(accounts, &scope, mailbox, change, PH_AUTHOR_USER, arena);
-    const struct ph_rule *of_site = best == NULL || best->author == PH_AUTHOR_SITE
-                                        ? NULL
-                                        : find(accounts, &scope, mailbox, change, PH_AUTHOR_SITE, arena);
-    return ph_retention_weakens(best, of_site) ? of_site : best;
+    const struct ph_rule *present = find_binding(accounts, &scope, mailbox, change, arena);
+    if (mailbox->former.len == 0) {
+        return present;
+    }
+    struct ph_mailbox_level before = mailbox_of(mailbox->former);
+    before.journal = mailbox->journal;
+    const struct ph_rule *former = find_binding(accounts, &scope, &before, change, arena);
+    if (!ph_retention_is_specific(former)) {
+        return present;
+    }
+    const bool is_safer = !ph_retention_deletes(former) ||
+                          (ph_retention_weakens(former, present) && !keeps_longer(present, former));
+    return is_safer ? former : present;
+}
+
+struct ph_rule ph_retention_journal_exemption(struct ph_accounts *accounts, struct ph_bytes user,
+                                              enum ph_rule_author author, struct ph_arena *arena)
+{
+    return (struct ph_rule){ph_term_account(accounts, user, arena),
+                            PH_BYTES(PH_RETENTION_PREFIX PH_RETENTION_ALL), PH_BYTES(PH_RETENTION_NEVER),
+                            .author = author};
 }
 
 const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
                                                  const struct ph_rule *rule, struct ph_arena *arena)
 {
-    const struct ph_bytes target = target_of(rule);
-    const struct ph_mailbox_level mailbox = {
-        target, ph_bytes_starts(target, PH_BYTES("\\")) ? ph_use_find(ph_bytes_from(target, 1)) : 0};
+    const struct ph_mailbox_level mailbox = mailbox_of(rule->key);
     const struct ph_rule *of_site = find(accounts, scope, &mailbox, NULL, PH_AUTHOR_SITE, arena);
     return ph_retention_weakens(rule, of_site) ? of_site : NULL;
 }

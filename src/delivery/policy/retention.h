@@ -6,6 +6,9 @@
  * the mailbox comes before its parents, a name before a special use, and the rule for all mailboxes last. A customer's rule applies only
  * if the site's rules alone would not delete the mail sooner.
  *
+ * A user who gets a journal counts as exempt after the user's own rules. A mailbox that was renamed keeps the rule of its former name or
+ * special use, if that keeps mail longer.
+ *
  * Names are canonical. Results are in ARENA or borrowed from the arguments. Threads: any. Nothing here blocks.
  */
 #ifndef PH_DELIVERY_POLICY_RETENTION_H
@@ -27,6 +30,9 @@ struct ph_mailbox_level {
     struct ph_bytes name;
     unsigned uses; /* mailbox/tree/uses.h */
     const struct ph_mailbox_level *parent;
+    /* These two are read only in the mailbox itself. */
+    struct ph_bytes former;        /* the key of the rule that applied before a rename, or empty */
+    const struct ph_rule *journal; /* from ph_retention_journal_exemption, or NULL */
 };
 
 /* Returns the rule for USER's MAILBOX, or NULL. CHANGE may be NULL. Otherwise it counts as stored, and is itself returned if it
@@ -34,6 +40,11 @@ struct ph_mailbox_level {
 const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_bytes user,
                                         const struct ph_mailbox_level *mailbox, const struct ph_rule *change,
                                         struct ph_arena *arena);
+/* Reports whether RULE, which may be NULL, is for a name or a special use. */
+bool ph_retention_is_specific(const struct ph_rule *rule);
+/* Returns the exemption of USER, who gets a journal that AUTHOR has set. */
+struct ph_rule ph_retention_journal_exemption(struct ph_accounts *accounts, struct ph_bytes user,
+                                              enum ph_rule_author author, struct ph_arena *arena);
 /* Returns the site's rule in SCOPE that deletes mail sooner than RULE would in the mailbox that RULE names, or NULL. */
 const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
                                                  const struct ph_rule *rule, struct ph_arena *arena);

@@ -9,6 +9,7 @@
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/tree/uses.h"
+#include "task/expire_folders.h"
 
 static struct ph_mailboxes *mailboxes_of(struct ph_conn *conn)
 {
@@ -115,7 +116,8 @@ enum ph_step ph_imap_rename(struct ph_conn *conn, struct ph_imap_session *sessio
     if (would_be_lost(conn, session, command->mailbox.to)) {
         return ph_imap_no(conn, session, needs_nfc);
     }
-    int result = ph_mailbox_rename(mailboxes_of(conn), &access, from.user, from.name, to.name, &err);
+    int result = ph_expire_folders_rename(ph_imap_context_of(conn)->accounts, mailboxes_of(conn), &access,
+                                          from.user, from.name, to.name, &err);
     if (result == PH_OK) {
         const struct ph_bytes name = ph_imap_resolve(conn, session, command->mailbox.to);
         note_own(conn, session, PH_FEED_RENAMED, &(struct ph_imap_place){to.user, name});

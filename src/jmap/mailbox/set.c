@@ -15,6 +15,7 @@
 #include "mailbox/separator.h"
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/uses.h"
+#include "task/expire_folders.h"
 
 /* What a record is to be; what is not given stays. */
 struct wish {
@@ -380,11 +381,12 @@ static enum outcome update(struct ph_jmap_call *call, const struct ph_jmap_recor
     name = holder == folder ? mailbox.name : name;
     int result = PH_OK;
     if (holder != folder) {
-        result =
-            ph_mailbox_name_is_inbox(mailbox.name) ? PH_EDENIED /* a RENAME of INBOX moves its messages */
-            : is_own_inbox(call, name)
-                ? PH_ECONFLICT
-                : ph_mailbox_rename(mailboxes, &request->access, mailbox.user, mailbox.name, name, call->err);
+        result = ph_mailbox_name_is_inbox(mailbox.name)
+                     ? PH_EDENIED /* a RENAME of INBOX moves its messages */
+                 : is_own_inbox(call, name)
+                     ? PH_ECONFLICT
+                     : ph_expire_folders_rename(request->jmap->accounts, mailboxes, &request->access,
+                                                mailbox.user, mailbox.name, name, call->err);
         result = result == PH_OK ? move_subscriptions(call, folders, mailbox.name, name) : result;
     }
     if (result == PH_OK && wish.has_use) {

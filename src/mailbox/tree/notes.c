@@ -29,6 +29,7 @@ void ph_note_moved(struct ph_mailboxes *mailboxes, struct ph_bytes user, const s
 
 void ph_notes_remove(struct ph_bytes user, const struct ph_uuid *mailbox, struct ph_plan *plan)
 {
+    ph_record_remove(plan, PH_RECORD_USES, user, key_of(PH_NOTE_FORMER_RULE, mailbox, plan->arena));
     ph_record_remove(plan, PH_RECORD_USES, user, key_of(PH_NOTE_HORIZON, mailbox, plan->arena));
     ph_record_remove(plan, PH_RECORD_USES, user, key_of(PH_NOTE_MOVED, mailbox, plan->arena));
 }

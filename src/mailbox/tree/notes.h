@@ -12,8 +12,9 @@
 
 /* The values are stored. */
 enum ph_note_kind {
-    PH_NOTE_HORIZON = 'h', /* task/expire_folders.h */
-    PH_NOTE_MOVED = 'm',   /* when the mailbox last got another name or special use, in Unix milliseconds */
+    PH_NOTE_HORIZON = 'h',     /* task/expire_folders.h */
+    PH_NOTE_FORMER_RULE = 'f', /* task/expire_folders.h */
+    PH_NOTE_MOVED = 'm', /* when the mailbox last got another name or special use, in Unix milliseconds */
 };
 
 struct ph_note {

@@ -102,6 +102,7 @@ int ph_op_run_expiry(struct ph_operation *op, struct ph_expire_options *options,
 {
     options->accounts = op->admin->accounts;
     options->mailboxes = op->admin->mailboxes;
+    options->subaddress_separator = op->admin->subaddress_separator;
     options->clock = op->admin->clock;
     options->by = op->request->by;
     ph_op_warn_of_clock(op);

@@ -105,6 +105,7 @@ static void warn_of_rule(struct ph_operation *op, struct ph_bytes user, const st
     const struct ph_expire_options options = {.accounts = admin->accounts,
                                               .mailboxes = admin->mailboxes,
                                               .clock = admin->clock,
+                                              .subaddress_separator = admin->subaddress_separator,
                                               .user = user,
                                               .follows_rules = true,
                                               .is_dry_run = true};
