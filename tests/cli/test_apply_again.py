@@ -110,10 +110,11 @@ def test_a_dump_names_what_it_lacks_and_closed_shared_mailboxes_return(site):
         second-factor oidc {AL}
     """)
     result = site.server.cli("dump", "--with-passwords")
-    assert b"desk@acme.test has no members" in result.stderr and b"no second factors" in result.stderr
+    assert b"desk@acme.test has no members" in result.stderr
     copy = domain_reuse.make_site(site.stack)
     apply(copy.server, result.stdout.decode())
     assert copy.json("user", "show", "old@acme.test")["closed"]
+    assert "second_factor: oidc" in dump(copy.server, "--with-passwords")
 
 
 @pytest.mark.parametrize("change", ["domain remove shop.test --with-users --yes", "domain set shop.test --customer bank --force"])

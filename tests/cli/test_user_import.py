@@ -8,6 +8,7 @@ import stat
 import pytest
 
 from support import user_lists
+from support.posthouse import Server
 from support.user_lists import PASSWORD, SCHEMES, accepts, dovecot_hash, exported, run_import
 
 
@@ -150,6 +151,38 @@ def test_shadow_inactivity_period(server):
     assert [name for name in ages if not logs_in(server, f"{name}@example.org", PASSWORD)] == ["over"]
 
 
+def test_allowed_networks_limit_the_login(server):
+    lists = {"near": "local,127.0.0.0/8", "far": "192.0.2.0/24,::2", "none": "local", "bad": "nowhere", "wide": "all"}
+    text = "".join(f"{name}@example.org:{{PLAIN}}{PASSWORD}::::::allow_nets={value}\n" for name, value in lists.items())
+    assert run_import(server, "user", text)[0] == {"added": 3, "failed": 2}
+    assert [name for name in lists if logs_in(server, f"{name}@example.org", PASSWORD)] == ["near"]
+    assert exported(server)["far@example.org"]["networks"] == "192.0.2.0/24 ::2"
+
+
+@pytest.mark.parametrize("text", [
+    f"user,password,status\nida@example.org,{PASSWORD},Pending deletion\n",
+    f"user,password,second_factor\nida@example.org,{PASSWORD},sms\n",
+    f"ida@example.org:{{PLAIN}}{PASSWORD}:19000:0:99999:7::99999:\n",
+])  # fmt: skip
+def test_a_restriction_that_cannot_be_kept_is_a_bad_line(site, text):
+    assert run_import(site, "user", text)[0] == {"failed": 1} and exported(site) == {}
+
+
+@pytest.mark.parametrize(("write", "read"), [("user export", "user import -"), ("dump --with-passwords", "apply - --yes")])
+def test_restrictions_travel_with_the_password(server, write, read):
+    rows = {"free": ",,", "far": "192.0.2.1,,", "pop": ",pop3,", "code": ",,totp", "sso": ",,oidc"}
+    text = "".join(f"{name}@example.org,{PASSWORD},{cells}\n" for name, cells in rows.items())
+    assert run_import(server, "user", f"user,password,networks,protocols,second_factor\n{text}") == ({"added": 5}, {})
+    with Server() as other:
+        other.domain_add("example.org")
+        other.cli(*read.split(), stdin=server.cli(*write.split()).stdout)
+        assert exported(other) == exported(server)
+        assert [name for name in rows if logs_in(other, f"{name}@example.org", PASSWORD)] == ["free"]
+        other.cli("second-factor", "reset", "code@example.org")
+        other.cli(*read.split(), stdin=server.cli(*write.split()).stdout, check=False)
+        assert logs_in(other, "code@example.org", PASSWORD)
+
+
 def test_extra_fields(server):
     text = (
         "ida@example.org:{PLAIN}long enough:1:1:Ida Berg,,,:/home/ida::userdb_quota_rule=*:storage=1024:messages=7 "
@@ -159,7 +192,7 @@ def test_extra_fields(server):
     assert server.json("quota", "list") == []
     totals, messages = run_import(server, "user", text)
     assert totals == {"added": 3}
-    assert messages[1] == "not imported: quota rule Trash:storage=+1M, allow_nets" and "cannot log in" in messages[3]
+    assert messages[1] == "not imported: quota rule Trash:storage=+1M" and "cannot log in" in messages[3]
     users = exported(server)
     assert users["ida@example.org"]["display_name"] == "Ida Berg"
     assert users["jon@example.org"]["suspended"] and users["jon@example.org"]["quota_bytes"] == "none"

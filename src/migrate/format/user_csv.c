@@ -30,6 +30,10 @@ enum column {
     STATUS,
     ACCOUNT_CONTROL,
     PROXY_ADDRESSES,
+    NETWORKS,
+    ALLOW_NETS,
+    PROTOCOLS,
+    SECOND_FACTOR,
     QUOTA,
     QUOTA_BYTES,
     QUOTA_KIB,
@@ -63,6 +67,10 @@ static const char *const titles[COLUMN_COUNT] = {
     [STATUS] = "status statusreadonly",
     [ACCOUNT_CONTROL] = "useraccountcontrol",
     [PROXY_ADDRESSES] = "proxyaddresses",
+    [NETWORKS] = "networks",
+    [ALLOW_NETS] = "allownets allowrealnets",
+    [PROTOCOLS] = "protocols",
+    [SECOND_FACTOR] = "secondfactor",
     [QUOTA] = "quota mailboxquota",
     [QUOTA_BYTES] = "quotabytes",
     [QUOTA_KIB] = "quotakb quotakib",
@@ -393,8 +401,8 @@ static void read_state(struct table *table, struct ph_user_entry *entry)
         entry->has_suspended = true;
         entry->is_suspended = !is_active;
     } else if (status.len > 0) {
-        entry->warning = ph_arena_printf(&table->arena, "not imported: the status \"%s\"",
-                                         ph_account_text_quote(status, &table->arena));
+        entry->error = ph_arena_printf(&table->arena, "status: expected Active or Suspended, found \"%s\"",
+                                       ph_account_text_quote(status, &table->arena));
     }
     if (ph_bytes_to_u64(control, &flags)) {
         entry->has_suspended = true;
@@ -404,6 +412,12 @@ static void read_state(struct table *table, struct ph_user_entry *entry)
     }
     read_flag(table, SUSPENDED, entry);
     read_flag(table, ACTIVE, entry);
+    entry->networks = cell(table, NETWORKS);
+    entry->protocols = cell(table, PROTOCOLS);
+    entry->second_factor = cell(table, SECOND_FACTOR);
+    if (cell(table, ALLOW_NETS).len > 0) {
+        ph_user_list_read_allow_nets(entry, cell(table, ALLOW_NETS), &table->arena);
+    }
 }
 
 static void read_limit(struct table *table, enum column column, struct ph_user_entry *entry)

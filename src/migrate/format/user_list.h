@@ -22,7 +22,10 @@ struct ph_user_entry {
     const char *scheme; /* of a password without a prefix */
     struct ph_bytes scram;
     struct ph_bytes display_name;
-    struct ph_bytes aliases; /* further addresses, separated by spaces */
+    struct ph_bytes aliases;  /* further addresses, separated by spaces */
+    struct ph_bytes networks; /* from which the user may log in; this and the next two may be empty */
+    struct ph_bytes protocols;
+    struct ph_bytes second_factor;
     bool has_suspended;
     bool is_suspended;
     struct ph_quota_limits quota;
@@ -48,6 +51,8 @@ bool ph_user_list_parse_limit(struct ph_bytes text, uint64_t unit, uint64_t *out
 /* Reads Dovecot's extra fields, which spaces separate. */
 void ph_user_list_read_extra_fields(struct ph_user_entry *entry, struct ph_bytes rest,
                                     struct ph_arena *arena);
+/* Reads the value of Dovecot's allow_nets. */
+void ph_user_list_read_allow_nets(struct ph_user_entry *entry, struct ph_bytes list, struct ph_arena *arena);
 /* Sets the scheme of ENTRY from the look of its password, and its error if that may be a hash in an unknown notation. */
 void ph_user_list_detect_scheme(struct ph_user_entry *entry, bool is_hash);
 /* Handles the marks of a locked hash, "!" and "*", in the password of ENTRY. */

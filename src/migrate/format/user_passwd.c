@@ -156,6 +156,29 @@ static void read_quota_rule(struct ph_user_entry *entry, struct ph_bytes rule, s
     }
 }
 
+/* Dovecot's word "local" allows only lookups without a client. A list with no network therefore allows no login. */
+void ph_user_list_read_allow_nets(struct ph_user_entry *entry, struct ph_bytes list, struct ph_arena *arena)
+{
+    PH_LOCAL_BUF(networks, list.len + 1);
+    if (entry->networks.len > 0) {
+        entry->error = "expected only one list of allowed networks";
+    }
+    while (list.len > 0) {
+        const struct ph_bytes network = ph_account_text_trim(ph_account_text_take(&list, ','));
+        if (ph_bytes_ieq(network, PH_BYTES("all"))) {
+            entry->error = "allow_nets: expected addresses and networks, found \"all\"";
+        } else if (network.len > 0 && !ph_bytes_ieq(network, PH_BYTES("local"))) {
+            ph_buf_str(&networks, networks.len > 0 ? " " : "");
+            ph_buf_bytes(&networks, network);
+        }
+    }
+    entry->networks = ph_arena_bytes(arena, ph_buf_view(&networks));
+    if (networks.len == 0) {
+        entry->has_suspended = true;
+        entry->is_suspended = true;
+    }
+}
+
 void ph_user_list_read_extra_fields(struct ph_user_entry *entry, struct ph_bytes rest, struct ph_arena *arena)
 {
     while (rest.len > 0) {
@@ -168,6 +191,8 @@ void ph_user_list_read_extra_fields(struct ph_user_entry *entry, struct ph_bytes
             put_limit(entry, PH_QUOTA_OCTETS, value, 1, arena);
         } else if (ph_bytes_ieq(name, PH_BYTES("quota_message_count"))) {
             put_limit(entry, PH_QUOTA_MESSAGES, value, 1, arena);
+        } else if (ph_bytes_has_word(PH_BYTES("allow_nets allow_real_nets"), name)) {
+            ph_user_list_read_allow_nets(entry, value, arena);
         } else if (ph_bytes_has_word(PH_BYTES("nologin fail"), name)) {
             entry->has_suspended = true;
             entry->is_suspended = true;
@@ -210,7 +235,7 @@ static void read_shadow(struct ph_user_entry *entry, struct ph_bytes rest, uint6
             entry->has_suspended = true;
             entry->is_suspended = true;
         } else {
-            entry->warning = "not imported: the expiry date";
+            entry->error = "the account has an expiry date, which cannot be imported: empty that field";
         }
     }
     if (ph_bytes_find(entry->user, '@') < entry->user.len) {

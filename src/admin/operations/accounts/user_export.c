@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `user export`: one item for each user, with what `user import` reads. Users of an LDAP directory are only counted. */
 #include "admin/operations/functions.h"
+#include "auth/access.h"
+#include "auth/credential/second_factor.h"
 #include "auth/password/user_import.h"
 #include "base/local.h"
 
@@ -39,13 +41,18 @@ static int export_user(struct ph_bytes user, void *ctx)
     PH_TRY(ph_user_display_name(op->admin->accounts, user, &listing->arena, &display_name, op->err));
     PH_TRY(ph_store_quota_limits_get(op->admin->db, user, limits, op->err));
     const struct ph_credential_text text = ph_credential_format(&row, &listing->arena);
-    return ph_op_item(op,
-                      json_pack("{s:o, s:o, s:o, s:b, s:o, s:o, s:o}", "user", ph_op_string(user), "password",
-                                ph_op_string(text.password), "display_name", ph_op_string(display_name),
-                                "suspended", ph_user_is_suspended(op->admin->accounts, user), "quota_bytes",
-                                limit_of(&limits[PH_QUOTA_USER], PH_QUOTA_OCTETS), "quota_messages",
-                                limit_of(&limits[PH_QUOTA_USER], PH_QUOTA_MESSAGES), "scram",
-                                ph_op_string(text.scram.len > 0 ? text.scram : PH_BYTES(""))));
+    const struct ph_login_limits login = ph_access_limits(op->admin->accounts, user, &listing->arena);
+    const enum ph_second_factor factor = ph_second_factor_of(op->admin->accounts, user);
+    return ph_op_item(op, json_pack("{s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:s, s:s, s:s}", "user",
+                                    ph_op_string(user), "password", ph_op_string(text.password),
+                                    "display_name", ph_op_string(display_name), "suspended",
+                                    ph_user_is_suspended(op->admin->accounts, user), "quota_bytes",
+                                    limit_of(&limits[PH_QUOTA_USER], PH_QUOTA_OCTETS), "quota_messages",
+                                    limit_of(&limits[PH_QUOTA_USER], PH_QUOTA_MESSAGES), "scram",
+                                    ph_op_string(text.scram.len > 0 ? text.scram : PH_BYTES("")), "networks",
+                                    ph_arena_strdup(&listing->arena, login.networks), "protocols",
+                                    ph_arena_strdup(&listing->arena, login.protocols), "second_factor",
+                                    factor == PH_SECOND_FACTOR_NONE ? "" : ph_second_factor_name(factor)));
 }
 
 int ph_op_user_export(struct ph_operation *op)

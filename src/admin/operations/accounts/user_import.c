@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * One batch of `user import`: check each entry, hash plain passwords in parallel, then submit one plan per user so that they share a
- * sync. A user is suspended before being created, so a locked account never accepts a login.
+ * sync. A user gets their suspension, login limits and second factor before being created, so no login can precede them.
  *
  * Without "update", an existing user only gets the display name and limits that are not set yet. Other differences are reported.
  */
@@ -16,6 +16,7 @@
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "auth/access.h"
+#include "auth/credential/second_factor.h"
 #include "auth/credential/valid_after.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/user_password.h"
@@ -37,6 +38,8 @@ struct user {
     struct ph_user_row row;
     struct ph_user_row stored;
     struct ph_bytes plain;
+    struct ph_login_limits login;
+    enum ph_second_factor factor;
     bool exists;
     bool has_password;
     bool is_same_password;
@@ -84,6 +87,19 @@ static int check_new(struct ph_accounts *accounts, struct user *user)
     return ph_credential_parse(accounts, &none, &user->arena, &user->row, &user->plain, &user->error);
 }
 
+static int check_restrictions(struct user *user)
+{
+    const struct ph_bytes factor = text_of(user, "second_factor");
+    user->factor = ph_bytes_ieq(factor, PH_BYTES("totp"))   ? PH_SECOND_FACTOR_TOTP
+                   : ph_bytes_ieq(factor, PH_BYTES("oidc")) ? PH_SECOND_FACTOR_OIDC
+                                                            : PH_SECOND_FACTOR_NONE;
+    if (factor.len > 0 && !ph_bytes_ieq(factor, ph_bytes_str(ph_second_factor_name(user->factor)))) {
+        return ph_fail(&user->error, PH_EINVALID, "second_factor: expected totp, oidc or none");
+    }
+    user->login = (struct ph_login_limits){text_of(user, "protocols"), text_of(user, "networks")};
+    return ph_access_parse_limits(&user->login, &user->arena, &user->error);
+}
+
 static int check_user(const struct ph_admin *admin, struct user *user)
 {
     const struct ph_credential_text text = {text_of(user, "password"), text_of(user, "scheme"),
@@ -93,6 +109,7 @@ static int check_user(const struct ph_admin *admin, struct user *user)
     PH_TRY(ph_address_canonical(text_of(user, "user"), &user->arena, &user->row.name, err));
     PH_TRY(ph_address_respell(admin->accounts, &user->row.name, &user->arena, err));
     PH_TRY(ph_display_name_check(text_of(user, "display_name"), err));
+    PH_TRY(check_restrictions(user));
     if (user->has_password) {
         PH_TRY(ph_credential_parse(admin->accounts, &text, &user->arena, &user->row, &user->plain, err));
     }
@@ -218,6 +235,43 @@ static int put_suspension(const struct batch *batch, struct user *user)
                : PH_OK;
 }
 
+static int put_login_limits(const struct batch *batch, struct user *user)
+{
+    const struct ph_admin *admin = batch->op->admin;
+    struct ph_login_limits limits = ph_access_limits(admin->accounts, user->row.name, &user->arena);
+    const struct {
+        const char *key;
+        struct ph_bytes wanted;
+        struct ph_bytes *stored;
+    } lists[] = {{"protocols", user->login.protocols, &limits.protocols},
+                 {"networks", user->login.networks, &limits.networks}};
+    bool is_changed = false;
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        if (text_of(user, lists[i].key).len > 0 && !ph_bytes_eq(lists[i].wanted, *lists[i].stored) &&
+            may_write(batch, user, lists[i].stored->len > 0, lists[i].key)) {
+            *lists[i].stored = lists[i].wanted;
+            is_changed = true;
+        }
+    }
+    PH_TRY(is_changed ? ph_access_set_limits(admin->accounts, user->row.name, &limits, &user->error) : PH_OK);
+    return is_changed && user->exists
+               ? ph_access_end_sessions(admin->auth, user->row.name, PH_SESSIONS_ALL, &user->error)
+               : PH_OK;
+}
+
+/* A file has no secret, so no code works until `second-factor reset`. It never replaces or removes a second factor. */
+static int put_second_factor(const struct batch *batch, struct user *user)
+{
+    const struct ph_admin *admin = batch->op->admin;
+    if (user->factor == PH_SECOND_FACTOR_NONE ||
+        (user->exists && ph_second_factor_of(admin->accounts, user->row.name) != PH_SECOND_FACTOR_NONE) ||
+        !may_write(batch, user, true, "lack of a second factor")) {
+        return PH_OK;
+    }
+    PH_TRY(ph_second_factor_set(admin->accounts, user->row.name, user->factor, &user->error));
+    return user->exists ? ph_second_factor_end_sessions(admin->auth, user->row.name, &user->error) : PH_OK;
+}
+
 static int put_display_name(const struct batch *batch, struct user *user, struct ph_plan *plan)
 {
     const struct ph_bytes wanted = ph_bytes_trim(text_of(user, "display_name"));
@@ -257,6 +311,8 @@ static int put_limit(const struct batch *batch, struct user *user, enum ph_quota
 static int plan_user(const struct batch *batch, struct user *user, struct ph_plan *plan)
 {
     ph_plan_init(plan, &user->arena);
+    PH_TRY(put_login_limits(batch, user));
+    PH_TRY(put_second_factor(batch, user));
     PH_TRY(put_password(batch, user, plan));
     PH_TRY(put_suspension(batch, user));
     PH_TRY(put_display_name(batch, user, plan));

@@ -4,6 +4,7 @@
 
 #include "account/customers.h"
 #include "admin/account/account_data.h"
+#include "auth/credential/second_factor.h"
 #include "auth/password/user_import.h"
 #include "base/local.h"
 
@@ -114,6 +115,10 @@ static int add_access(struct ph_operation *op, const char *user, const struct ph
         json_object_set_new(out, "password", ph_op_string(text.password));
         if (text.scram.len > 0) {
             json_object_set_new(out, "scram", ph_op_string(text.scram));
+        }
+        const enum ph_second_factor factor = ph_second_factor_of(op->admin->accounts, ph_bytes_str(user));
+        if (factor != PH_SECOND_FACTOR_NONE) {
+            json_object_set_new(out, "second_factor", json_string(ph_second_factor_name(factor)));
         }
     }
     return result;
@@ -234,10 +239,6 @@ int ph_op_dump(struct ph_operation *op)
         json_object_update(domains, all_domains);
     } else {
         json_object_set_new(domains, ph_arena_strdup(&op->arena, domain), json_true());
-    }
-    if (ph_op_flag(op, "with-passwords") &&
-        ph_account_state_is_used(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_SECOND_FACTOR)) {
-        ph_op_warn(op, "the file has no second factors, so on another site the passwords alone would log in");
     }
     PH_TRY(put_domains(&dump));
     PH_TRY(put_users(&dump));

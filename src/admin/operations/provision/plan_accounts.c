@@ -40,7 +40,7 @@ struct owner {
 
 static struct section section_of(struct ph_provision_plan *plan, enum ph_quota_scope scope)
 {
-    static const char *const of_users[] = {"password", "scram", "shared_with", "authors"};
+    static const char *const of_users[] = {"password", "scram", "second_factor", "shared_with", "authors"};
     enum { USER_KEYS = sizeof of_users / sizeof of_users[0] };
     struct section section = {plan, scope, ph_provision_settings_of(plan->op, scope)};
     section.keys =
@@ -335,7 +335,7 @@ static bool is_true(const json_t *node, const char *key)
 
 static void check_user_keys(struct ph_provision_plan *plan, const json_t *node)
 {
-    static const char *const secrets[] = {"password", "scram"};
+    static const char *const secrets[] = {"password", "scram", "second_factor"};
     for (size_t i = 0; i < sizeof secrets / sizeof secrets[0]; i++) {
         const json_t *secret = ph_node_get(node, secrets[i]);
         const char *text = secret == NULL ? NULL : ph_provision_text(plan, secret, secrets[i]);

@@ -235,11 +235,12 @@ static json_t *entry_of(const struct apply *apply, const json_t *step, bool is_c
             apply->errors, ph_json_number(node, "line"),
             "password: it looks like a hash, but has no scheme: write {SCHEME}value, such as {SHA256.HEX}, or {PLAIN} before a password");
     }
-    return json_pack("{s:s, s:s%, s:s, s:s, s:b, s:b}", "user",
+    return json_pack("{s:s, s:s%, s:s, s:s, s:b, s:b, s:s}", "user",
                      ph_json_text_or_empty(json_object_get(step, "arguments"), "user"), "password",
                      (const char *)entry.password.ptr, entry.password.len, "scheme", entry.scheme, "scram",
                      ph_json_text_or_empty(ph_node_get(user, "scram"), "text"), "suspended",
-                     ph_json_flag(step, "suspended") || entry.is_suspended, "may_lack_password", true);
+                     ph_json_flag(step, "suspended") || entry.is_suspended, "may_lack_password", true,
+                     "second_factor", ph_json_text_or_empty(ph_node_get(user, "second_factor"), "text"));
 }
 
 static int take_outcome(void *ctx, json_t *item, struct ph_error *err)

@@ -16,7 +16,8 @@
 #include "migrate/format/csv.h"
 
 static const char *const columns[] = {"user",        "password",       "display_name", "suspended",
-                                      "quota_bytes", "quota_messages", "scram"};
+                                      "quota_bytes", "quota_messages", "scram",        "networks",
+                                      "protocols",   "second_factor"};
 enum { COLUMN_COUNT = sizeof columns / sizeof columns[0] };
 
 struct export

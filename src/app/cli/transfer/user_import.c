@@ -16,13 +16,15 @@ static json_t *limit_of(const struct ph_quota_limits *quota, enum ph_quota_type 
 
 static json_t *entry_of(const struct ph_user_entry *entry, struct ph_bytes user)
 {
-    return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o*, s:o*, s:o*}", "user", ph_list_import_string(user),
-                     "password", ph_list_import_string(entry->password), "scheme", entry->scheme, "scram",
-                     ph_list_import_string(entry->scram), "display_name",
-                     ph_list_import_string(entry->display_name), "suspended",
-                     entry->has_suspended ? json_boolean(entry->is_suspended) : NULL, "quota_bytes",
-                     limit_of(&entry->quota, PH_QUOTA_OCTETS), "quota_messages",
-                     limit_of(&entry->quota, PH_QUOTA_MESSAGES));
+    return json_pack(
+        "{s:o, s:o, s:s, s:o, s:o, s:o*, s:o*, s:o*, s:o, s:o, s:o}", "user", ph_list_import_string(user),
+        "password", ph_list_import_string(entry->password), "scheme", entry->scheme, "scram",
+        ph_list_import_string(entry->scram), "display_name", ph_list_import_string(entry->display_name),
+        "suspended", entry->has_suspended ? json_boolean(entry->is_suspended) : NULL, "quota_bytes",
+        limit_of(&entry->quota, PH_QUOTA_OCTETS), "quota_messages",
+        limit_of(&entry->quota, PH_QUOTA_MESSAGES), "networks", ph_list_import_string(entry->networks),
+        "protocols", ph_list_import_string(entry->protocols), "second_factor",
+        ph_list_import_string(entry->second_factor));
 }
 
 /* A name that is no address is not shown: in a malformed line it may contain the password. */
