@@ -167,7 +167,7 @@ static void test_changes(void **state)
         {LEVEL_4, "(smtp.check_from_header)", "front process"},
         {LEVEL_4 "smtp: {check_from_header: false}", "keep vault.days: 0", "check_from_header"},
         {LEVEL_4 "limits: {connections_per_address: 9}", "keep limits.connections_per_user: 0", "known"},
-        {LEVEL_4 "limits: {recipients: 9}", "keep limits.known_recipients: 0", "connections"},
+        {LEVEL_4 "limits: {recipients: 9}", "keep limits.known_recipients: 0", "limits.conn"},
         {LEVEL_4 "smtp: {bare_newline: reject}", "each bare LF", "session open"},
         {LEVEL_4 "sandbox: {front_process: False}", "separate front process", "CBC"},
         {"sandbox: {front_process: True}", "remove sandbox.front_process", "separate front process"},

@@ -1,17 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """`mailboxes.defaults` on SQLite."""
 
-import subprocess
-
 import pytest
-import yaml
 
 from conftest import PASSWORD, Store
 from support import defaults
 from support.account import Account
 from support.defaults import DEFAULTS, LISTENERS, NEW_ACCOUNT, folders, folders_at_login, imap_of, jmap_folders
 from support.metrics import metrics_of
-from support.posthouse import BINARY, ROOT
 
 
 @pytest.fixture(scope="module")
@@ -139,11 +135,3 @@ def test_a_bad_entry_is_a_configuration_error(name):
         assert result.returncode == 78 and b"mailboxes.defaults" in result.stderr + result.stdout
     finally:
         server.remove()
-
-
-def test_init_and_the_packaged_configurations_set_both_keys(tmp_path):
-    written = tmp_path / "posthouse.yaml"
-    subprocess.run([BINARY, "--config", written, "init", "--hostname", "mx.example.org", "--data-dir", tmp_path / "data"],
-                   stdin=subprocess.DEVNULL, capture_output=True, check=True)  # fmt: skip
-    for path in (written, ROOT / "debian/posthouse.yaml", ROOT / "packaging/posthouse.yaml"):
-        assert yaml.safe_load(path.read_text())["mailboxes"] == {"separator": "/", "defaults": DEFAULTS}

@@ -166,6 +166,29 @@ static void site_fini(struct site *site)
     ph_upgrade_config_fini(&site->file);
 }
 
+/* The conversion moves lines, so the mistakes are reported from the file as it is, if they show there. */
+static void find_mistakes_in_file(struct ph_config_source source, struct ph_buf *problems)
+{
+    PH_LOCAL(ph_config_free) struct ph_config *config = NULL;
+    PH_LOCAL_BUF(all, PH_CONFIG_PROBLEMS_MAX);
+    PH_LOCAL_BUF(mistakes, PH_CONFIG_PROBLEMS_MAX);
+    if (ph_config_load(&source, &config, &all, &(struct ph_error){0}) != PH_EINVALID) {
+        return;
+    }
+    for (struct ph_bytes rest = ph_buf_view(&all); rest.len > 0;) {
+        const struct ph_bytes line = ph_bytes_first(rest, ph_bytes_find(rest, '\n') + 1);
+        if (ph_bytes_starts(line, PH_BYTES("--set")) ||
+            memmem(line.ptr, line.len, PH_DB_UPGRADE_ADVICE, strlen(PH_DB_UPGRADE_ADVICE)) == NULL) {
+            ph_buf_bytes(&mistakes, line);
+        }
+        rest = ph_bytes_from(rest, line.len);
+    }
+    if (mistakes.len > 0) {
+        ph_buf_clear(problems);
+        ph_buf_bytes(problems, ph_buf_view(&mistakes));
+    }
+}
+
 static int load(struct site *site, struct ph_config_source source, bool is_old, struct ph_buf *problems,
                 struct ph_error *err)
 {
@@ -173,8 +196,13 @@ static int load(struct site *site, struct ph_config_source source, bool is_old, 
     *site = (struct site){0};
     ph_buf_clear(problems);
     PH_TRY(ph_upgrade_config_read(source.path, is_old, &site->file, err));
-    source.text = ph_buf_view(&site->file.text);
-    PH_TRY(ph_config_load(&source, &site->config, problems, err));
+    struct ph_config_source converted = source;
+    converted.text = ph_buf_view(&site->file.text);
+    const int result = ph_config_load(&converted, &site->config, problems, err);
+    if (result == PH_EINVALID && site->file.differs) {
+        find_mistakes_in_file(source, problems);
+    }
+    PH_TRY(result);
     ph_config_read_keys(site->config, NULL);
     return PH_OK;
 }

@@ -61,6 +61,12 @@ static bool may_be_new(const struct ph_old_file *file)
     return file->may_be_new;
 }
 
+/* These levels applied the default of limits.connections_per_address to JMAP's key too, against the manual. */
+static bool is_above_level_0(const struct ph_old_file *file)
+{
+    return file->level > 0;
+}
+
 static bool is_cassandra(const struct ph_old_file *file)
 {
     return says(file, "store", "engine", "cassandra");
@@ -153,6 +159,8 @@ const struct ph_changed_default ph_changed_defaults[] = {
      .text = "mail from this machine is not checked"},
     {1, "auth", "failing_users_per_address",
      .text = "the failed logins of up to five users do not lock out others at their address"},
+    {NEVER, "jmap", "connections_per_address", .applies = is_above_level_0,
+     .text = "one address may have at most 512 connections to a JMAP listener"},
     {3, "problems", "mail_to", .text = "the postmaster gets mail about problems"},
     {3, "outbound", "owner_bytes", .text = "one account may have at most 2 GiB in the queue"},
     {3, "sandbox", "directories",
