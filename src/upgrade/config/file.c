@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -18,8 +19,8 @@
 enum { COPIES_MAX = 1000, ATTRIBUTE_MAX_BYTES = 4096 };
 
 struct target {
-    const char *path; /* without symbolic links */
-    const char *directory;
+    char path[PATH_MAX]; /* without symbolic links */
+    char directory[PATH_MAX];
     struct stat info;
 };
 
@@ -28,15 +29,13 @@ static int fail(struct ph_error *err, const char *action, const char *path)
     return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "cannot %s %.160s", action, path);
 }
 
-static int find_target(const char *path, struct ph_arena *arena, struct target *out_target,
-                       struct ph_error *err)
+static int find_target(const char *path, struct target *out_target, struct ph_error *err)
 {
-    PH_LOCAL_HEAP char *real = realpath(path, NULL);
-    if (real == NULL || stat(real, &out_target->info) != 0) {
+    char *real = out_target->path;
+    if (realpath(path, real) == NULL || stat(real, &out_target->info) != 0) {
         return fail(err, "find", path);
     }
-    out_target->path = ph_arena_printf(arena, "%s", real);
-    out_target->directory = ph_arena_printf(arena, "%.*s/", (int)(strrchr(real, '/') - real), real);
+    (void)snprintf(out_target->directory, PATH_MAX, "%.*s", (int)(strrchr(real, '/') - real) + 1, real);
     return PH_OK;
 }
 
@@ -67,9 +66,8 @@ int ph_upgrade_config_check_writable(const struct ph_upgrade_config *config, str
     if (!config->differs) {
         return PH_OK;
     }
-    PH_LOCAL_ARENA(arena);
     struct target target = {0};
-    PH_TRY(find_target(config->path, &arena, &target, err));
+    PH_TRY(find_target(config->path, &target, err));
     const char *obstacle = obstacle_of(&target);
     return obstacle == NULL
                ? PH_OK
@@ -160,7 +158,7 @@ int ph_upgrade_config_write(const struct ph_upgrade_config *config, const struct
     struct target target = {0};
     const char *copy = NULL;
     PH_TRY(ph_upgrade_config_check_writable(config, err));
-    PH_TRY(find_target(config->path, &arena, &target, err));
+    PH_TRY(find_target(config->path, &target, err));
     if (!has_text(target.path, &config->old_text)) {
         return ph_fail(err, PH_ECONFLICT, "%.160s has changed during the upgrade; try again", config->path);
     }
