@@ -275,7 +275,7 @@ def test_a_destructive_command_without_a_terminal_needs_yes(online):
     online.add_alice().deliver(b"Subject: tea\r\n\r\n", USER)
     for command in (f"user remove {USER}", "domain remove example.org --with-users", "expire all --age 30", "retention set all 30",
                     f"mailbox clear {USER} INBOX", "task submit domain remove example.org --with-users", "apply - --prune"):
-        refused = online.cli(*command.split(), stdin=b"y\n", check=False)
+        refused = online.cli(*command.split(), stdin=b"y\n", check=False, confirms=False)
         assert refused.returncode == 77 and b"needs a terminal to ask for confirmation, or --yes" in refused.stderr, command
     assert len(online.lines("message", "list", USER)) == 1 and online.lines("retention", "list") == []
     online.cli("user", "remove", USER, "--dry-run")

@@ -47,6 +47,11 @@ TURNED_OFF = {
     # The same tests run on a keyspace that is shared with James, which needs ".". They compare whole lists of mailboxes.
     "mailboxes": {"separator": ".", "defaults": []},
 }
+# The commands that ask before they act. Without a terminal they need --yes.
+ASKING = re.compile(
+    r"\b(hold remove|retention (set|remove|apply)|(domain|user|dkim|certificate) remove|queue (delete|takeover)|mailbox (delete|clear)"
+    r"|deleted purge)\b|(^|submit |--json )expire\b"
+)
 
 
 class Server:
@@ -234,8 +239,10 @@ class Server:
 
     # ---- The administrator's commands ----
 
-    def cli(self, *words, stdin=b"", check=True, timeout=60):
-        """Runs `posthouse --config FILE WORDS`; the result has bytes in stdout and stderr."""
+    def cli(self, *words, stdin=b"", check=True, timeout=60, confirms=True):
+        """Runs `posthouse --config FILE WORDS`; the result has bytes in stdout and stderr. `confirms` adds --yes where it is needed."""
+        if confirms and self.binary == BINARY and "--yes" not in words and ASKING.search(" ".join(map(str, words))):
+            words = (*words, "--yes")
         result = subprocess.run(
             [*self.prefix, self.binary, "--config", self.config_path, *map(str, words)],
             input=stdin, capture_output=True, timeout=timeout)
