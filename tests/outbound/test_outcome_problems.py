@@ -74,6 +74,30 @@ def test_refusals_by_policy_are_the_sites_problem_until_mail_is_accepted(make_si
     assert problems(server) == []
 
 
+def test_other_mail_through_the_relay_does_not_hide_a_domain_that_refuses(make_site, make_peer):
+    peer = make_peer(RCPT=lambda _, command: BLOCKED if "@example.net" in command else "250 ok")
+    server = make_site(peer)
+    for recipient in many(5):
+        send(server, recipient, "bob@example.com")
+    send(server, "bob@example.com")
+    [item] = problems(server)
+    assert item["text"].startswith("example.net has refused mail 5 times") and BLOCKED in item["text"]
+    del peer.replies["RCPT"]
+    send(server, "bob@example.net")
+    assert problems(server) == []
+
+
+def test_a_relay_that_refuses_several_domains_by_policy_is_reported(make_site, make_peer):
+    peer = make_peer(RCPT=BLOCKED)
+    server = make_site(peer)
+    send(server, *many(3), *many(2, "example.com"))
+    [item] = problems(server)
+    assert item["text"].startswith("the relay ") and "5 times" in item["text"]
+    del peer.replies["RCPT"]
+    send(server, "bob@other.example")
+    assert problems(server) == []
+
+
 def test_wrong_addresses_are_a_problem_only_in_numbers(make_site, make_peer):
     server = make_site(make_peer(RCPT=lambda _, command: UNKNOWN if "<user" in command else "250 ok"))
     send(server, *many(24), *many(24, "example.com"))

@@ -3,8 +3,9 @@
  * Turns the refusals of remote servers into problems (base/problems.def).
  *
  * Refusals are counted by destination and status, until the destination accepts a recipient. The destination is the recipient's domain.
- * A relay's policy applies to all domains, so there it is the relay. Forged senders make this server send bounces and automatic replies
- * to any domain, so mail with an empty sender is not counted, and the counts are in a cache of a fixed size.
+ * A relay's refusal by policy may be its own, or that of the domain's server, so it counts for both. The relay is reported only if it
+ * refuses several domains. Forged senders make this server send bounces and automatic replies to any domain, so mail with an empty
+ * sender is not counted, and the counts are in a cache of a fixed size.
  */
 #include "account/domain_settings.h"
 #include "base/local.h"
@@ -83,7 +84,9 @@ static bool refuses_sender(const struct ph_queue_result *result, bool is_to_mail
 struct tally {
     struct ph_cache_entry entry;
     char destination[NAME_BYTES];
-    bool is_listed; /* a reply has named a blocklist */
+    bool is_listed;       /* a reply for this domain has named a blocklist */
+    uint32_t domain_hash; /* of the first refused recipient */
+    bool has_several_domains;
     unsigned total;
     struct {
         char status[PH_QUEUE_STATUS_MAX];
@@ -151,7 +154,7 @@ static struct tally *find_or_add(struct refusal *refusal, const char *destinatio
         ph_cache_renew(cache, tally, now_us);
         return tally;
     }
-    struct tally added = {0};
+    struct tally added = {.domain_hash = hash_of(refusal, refusal->domain)};
     struct tally replaced;
     memcpy(added.destination, destination, strnlen(destination, NAME_BYTES - 1));
     tally = ph_cache_put(cache, hash, has_destination, destination, now_us, &added, &replaced);
@@ -207,14 +210,15 @@ static void count_refusal(struct refusal *refusal, const char *destination, unsi
     struct tally *tally = find_or_add(refusal, destination);
     const unsigned group = find_group(refusal, tally);
     const unsigned count = ++tally->groups[group].count;
+    const bool is_domain = destination == refusal->domain;
     tally->total++;
-    if (names_blocklist(result)) {
+    tally->has_several_domains |= tally->domain_hash != hash_of(refusal, refusal->domain);
+    if (is_domain && names_blocklist(result)) {
         note_listing(refusal, tally);
     }
-    if (count < min) {
+    if (count < min || !(is_domain || tally->has_several_domains)) {
         return;
     }
-    const bool is_domain = destination == refusal->domain;
     const char *detail = is_domain ? result->remote_host : refusal->domain;
     struct ph_problem problem = {
         PH_PROBLEM_BOUNCES,
@@ -300,7 +304,6 @@ void ph_refusals_note(const struct ph_attempt *attempt, const struct ph_queue_ou
     const bool is_policy = !is_sent && is_by_policy(result);
     refusal.domain = ph_arena_strdup(
         &refusal.arena, ph_recipient_domain(message->recipients[outcome->recipient].address, &refusal.arena));
-    const char *destination = is_relay && is_policy ? result->remote_host : refusal.domain;
     /* A soft bounce repeats its failure at each retry. */
     const bool is_new_failure =
         result->state == PH_QUEUE_FAILED && !attempt->recipients[outcome->recipient].was_refused;
@@ -308,8 +311,11 @@ void ph_refusals_note(const struct ph_attempt *attempt, const struct ph_queue_ou
     if (is_sent) {
         forget(&refusal, refusal.domain);
         forget(&refusal, is_relay ? result->remote_host : "");
-    } else if (is_counted && destination[0] != '\0' && (is_policy || is_new_failure)) {
-        count_refusal(&refusal, destination, is_policy ? POLICY_MIN : OTHER_MIN);
+    } else if (is_counted && refusal.domain[0] != '\0' && (is_policy || is_new_failure)) {
+        count_refusal(&refusal, refusal.domain, is_policy ? POLICY_MIN : OTHER_MIN);
+        if (is_relay && is_policy) {
+            count_refusal(&refusal, result->remote_host, POLICY_MIN);
+        }
     }
     ph_runner_unlock(attempt->runner);
     ph_arena_fini(&refusal.arena);
