@@ -216,7 +216,7 @@ int ph_admin_ask(struct ph_admin_client *client, const struct ph_admin_request *
             return sent == PH_OK ? broken(err) : sent;
         }
         client->was_heard = true;
-        json_t *line = json_loadb(client->line, (size_t)len, 0, NULL);
+        json_t *line = json_loadb(client->line, (size_t)len, JSON_ALLOW_NUL, NULL);
         if (line == NULL) {
             return ph_fail(err, PH_EBUG, "the server's response is not valid JSON");
         }

@@ -10,6 +10,7 @@
 
 #include "admin/audit/audit.h"
 #include "admin/operations/run.h"
+#include "base/json.h"
 #include "base/mem.h"
 
 /* A line holds the ids of PH_IMPORT_CANDIDATES_MAX messages, and stays below the limit of unconsumed input. */
@@ -56,9 +57,8 @@ static int sink_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
 
 static void put_failure(struct session *session, const struct ph_error *err)
 {
-    json_t *text = json_string(err->text);
     json_t *line = json_pack("{s:b, s:s, s:o}", "ok", 0, "class", ph_error_name(err->code), "text",
-                             text == NULL ? json_string("(text is not valid UTF-8)") : text);
+                             ph_json_cstring(err->text));
     (void)put_json(session, line, NULL); /* a full disk: the client sees the connection end */
 }
 

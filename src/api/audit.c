@@ -3,6 +3,7 @@
 #include "admin/audit/audit.h"
 
 #include "api/api-private.h"
+#include "base/json.h"
 
 int ph_api_audit(struct ph_api_call *call)
 {
@@ -22,8 +23,7 @@ void ph_api_audit_request(const struct ph_api_call *call, int result)
     for (size_t i = 0; i < call->path.count; i++) {
         const struct ph_bytes name = call->path.values[i].name;
         const struct ph_bytes value = call->path.values[i].value;
-        json_object_setn_new(arguments, (const char *)name.ptr, name.len,
-                             json_stringn((const char *)value.ptr, value.len));
+        json_object_setn_new(arguments, (const char *)name.ptr, name.len, ph_json_string(value));
     }
     const struct ph_by by = {.protocol = "api", .peer = &call->request->peer};
     const struct ph_admin_request request = {

@@ -7,6 +7,7 @@
 #include "admin/audit/audit.h"
 #include "admin/operations/run.h"
 #include "api/api-private.h"
+#include "base/json.h"
 #include "base/mem.h"
 
 static const char JSON_TYPE[] = "application/json";
@@ -327,11 +328,10 @@ void ph_api_problem_with(struct ph_http_response *response, unsigned status, con
     while (problems[at].status != status && problems[at].status != PH_HTTP_INTERNAL_ERROR) {
         at++;
     }
-    json_t *text = json_string(detail);
+    json_t *text = ph_json_cstring(detail);
     json_t *problem = json_pack("{s:s, s:s, s:i, s:o, s:i, s:O, s:n}", "type", problems[at].type, "title",
-                                problems[at].title, "status", (int)problems[at].status, "detail",
-                                text == NULL ? json_string("") : text, "statusCode", (int)problems[at].status,
-                                "message", text == NULL ? json_null() : text, "cause");
+                                problems[at].title, "status", (int)problems[at].status, "detail", text,
+                                "statusCode", (int)problems[at].status, "message", text, "cause");
     /* James reports the underlying cause in "details". */
     json_object_set(problem, "details", json_object_get(problem, "detail"));
     json_object_update(problem, more);

@@ -5,7 +5,35 @@
 
 #include <jansson.h>
 
+#include "base/buf.h"
 #include "base/bytes.h"
+#include "base/utf8.h"
+
+/* Returns a new string for any bytes, such as those of a message or an error. A NUL or a byte that is not UTF-8 becomes "?". */
+static inline json_t *ph_json_string(struct ph_bytes text)
+{
+    json_t *value = text.len > 0 && ph_bytes_find(text, '\0') == text.len
+                        ? json_stringn((const char *)text.ptr, text.len)
+                        : NULL;
+    if (value != NULL) {
+        return value;
+    }
+    struct ph_buf clean = PH_BUF(text.len + 1);
+    while (text.len > 0) {
+        const struct ph_bytes before = text;
+        uint32_t code = 0;
+        const bool is_valid = ph_utf8_next(&text, &code) && code != 0;
+        ph_buf_bytes(&clean, is_valid ? ph_bytes_first(before, before.len - text.len) : PH_BYTES("?"));
+    }
+    value = json_string(ph_buf_cstr(&clean));
+    ph_buf_fini(&clean);
+    return value;
+}
+
+static inline json_t *ph_json_cstring(const char *text)
+{
+    return ph_json_string(ph_bytes_str(text));
+}
 
 /* Returns NULL if it is missing. */
 static inline const char *ph_json_text(const json_t *object, const char *name)

@@ -80,6 +80,15 @@ def test_trace_shows_steps_and_actions_and_changes_nothing(store):
     assert store.lines("mailbox", "list", USER) == before
 
 
+@pytest.mark.asan
+def test_trace_shows_bytes_that_json_cannot_hold(store):
+    store.add_alice().cli("sieve", "put", USER, "edit", "--activate", stdin=b'require "editheader"; deleteheader "X-Old";')
+    message = "X-Old: 1\nSubject: tea\0café".encode() + b"\xff\n\nText\n"
+    [action] = store.json("sieve", "test", USER, stdin=message)["actions"]
+    assert "Subject: tea?café?\r\n" in action["header"] and "X-Old" not in action["header"]
+    assert "keep" in store.cli("sieve", "test", USER, stdin=message).stdout.decode()
+
+
 def test_trace_of_a_file_with_an_envelope(online, tmp_path):
     online.add_alice()
     script = tmp_path / "draft.sieve"

@@ -19,6 +19,7 @@
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
 #include "auth/credential/valid_after.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "delivery/policy/rules.h"
 
@@ -86,7 +87,8 @@ static int restore_subject(struct ph_kind_run *run, const json_t *value)
     if (result != PH_ECONFLICT) {
         return result;
     }
-    json_array_append_new(run->value, json_sprintf("%s: %s", run->member.name, run->err->text));
+    json_array_append_new(
+        run->value, ph_json_cstring(ph_arena_printf(run->arena, "%s: %s", run->member.name, run->err->text)));
     /* A restored account has its old key again, and with it the binding that outlived its removal. */
     struct ph_subject present = {0};
     PH_TRY(ph_subject_get(accounts, run->user, run->arena, &present, run->err));

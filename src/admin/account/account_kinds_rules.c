@@ -7,6 +7,7 @@
 #include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/account/rule_cleanup.h"
+#include "base/json.h"
 #include "base/local.h"
 
 struct selection {
@@ -118,9 +119,9 @@ static int restore_rules(struct ph_kind_run *run, const json_t *items)
         if (result == PH_EINVALID || result == PH_ENOTFOUND || result == PH_EDENIED) {
             const struct ph_bytes name =
                 member(&s, item, s.part == PH_RULE_SUBJECT ? PH_RULE_KEY : PH_RULE_SUBJECT);
-            json_array_append_new(run->value,
-                                  json_sprintf("%s %s: %s", run->member.name,
-                                               ph_arena_strdup(run->arena, name), run->err->text));
+            json_array_append_new(run->value, ph_json_cstring(ph_arena_printf(
+                                                  run->arena, "%s %s: %s", run->member.name,
+                                                  ph_arena_strdup(run->arena, name), run->err->text)));
             result = PH_OK;
         }
     }

@@ -63,7 +63,7 @@ void ph_op_arrived(struct ph_operation *op, const struct ph_op_progress *progres
 int ph_op_item(struct ph_operation *op, json_t *item) PH_MUST_USE;
 /* Returns a view of a JSON string; it is empty for other values. */
 struct ph_bytes ph_op_bytes_of(const json_t *value);
-/* A JSON string; octets that are no UTF-8 become "?". */
+/* As ph_json_string (base/json.h). */
 json_t *ph_op_string(struct ph_bytes text);
 /* "2026-01-31T23:59:59Z" (RFC 3339). */
 json_t *ph_op_date(int64_t unix_ms);

@@ -5,6 +5,7 @@
 #include "admin/core/declaration.h"
 #include "admin/core/operations-private.h"
 #include "admin/core/redaction.h"
+#include "base/json.h"
 #include "base/rfc3339.h"
 
 enum { TELL_MS = 1000 };
@@ -138,17 +139,7 @@ struct ph_bytes ph_op_bytes_of(const json_t *value)
 
 json_t *ph_op_string(struct ph_bytes text)
 {
-    json_t *value = text.len == 0 ? json_string("") : json_stringn((const char *)text.ptr, text.len);
-    if (value != NULL) {
-        return value;
-    }
-    struct ph_buf plain = PH_BUF(text.len + 1);
-    for (size_t i = 0; i < text.len; i++) {
-        ph_buf_byte(&plain, text.ptr[i] < 0x80 ? text.ptr[i] : '?');
-    }
-    value = json_stringn((const char *)plain.ptr, plain.len);
-    ph_buf_fini(&plain);
-    return value;
+    return ph_json_string(text);
 }
 
 int ph_op_id(struct ph_operation *op, const json_t *value, struct ph_uuid *out_id)

@@ -93,7 +93,7 @@ static void set_severity(const struct ph_ledger *ledger, json_t *entry, const js
         if (item != NULL) {
             PH_LOCAL_BUF(text, 2 * LINE_BYTES_MAX);
             put_clean(&text, ph_json_bytes(item, "text"));
-            json_object_set_new(entry, "text", json_stringn((const char *)text.ptr, text.len));
+            json_object_set_new(entry, "text", ph_json_string(ph_buf_view(&text)));
         }
     } else if (severity > 0 && severity < ph_json_number(entry, "mailed") && is_settled(ledger, entry)) {
         set_number(entry, "mailed", severity); /* so that it is mailed if it gets worse again */

@@ -12,6 +12,7 @@
 #include "admin/account/domain_move.h"
 #include "admin/account/user_rename.h"
 #include "admin/recovery/recovery-private.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "store/account/user.h"
@@ -371,12 +372,6 @@ static bool is_closed(const struct comparison *c, const struct difference *d)
                       has(c, c->own, PH_ACCOUNT_CLOSED, subject));
 }
 
-static json_t *text_of(const char *text)
-{
-    json_t *value = json_string(text);
-    return value != NULL ? value : json_string("(not UTF-8)");
-}
-
 /* Returns the entry of D in FOUND, and adds it if necessary. */
 static json_t *describe(const struct comparison *c, const struct difference *d, json_t *found)
 {
@@ -398,13 +393,13 @@ static json_t *describe(const struct comparison *c, const struct difference *d, 
     } else if (kind == PH_ACCOUNT_REMOVED) {
         text = "changed hands";
     }
-    entry = json_pack("{s:s, s:o, s:o, s:b}", "kind", noun, "name", text_of(item->name), "text",
-                      text_of(text), "kept", false);
+    entry = json_pack("{s:s, s:o, s:o, s:b}", "kind", noun, "name", ph_json_cstring(item->name), "text",
+                      ph_json_cstring(text), "kept", false);
     if (kind == PH_RULE_HOLD) {
         const char *value = ph_arena_strdup(c->arena, item->value);
         const char *tab = strrchr(value, '\t');
-        json_object_set_new(entry, "id", text_of(item->place[1]));
-        json_object_set_new(entry, "reason", text_of(tab == NULL ? "" : tab + 1));
+        json_object_set_new(entry, "id", ph_json_cstring(item->place[1]));
+        json_object_set_new(entry, "reason", ph_json_cstring(tab == NULL ? "" : tab + 1));
     }
     json_object_set_new_nocheck(found, item->id, entry);
     return entry;
@@ -433,7 +428,8 @@ static void describe_renames(struct ph_revocations *r, json_t *found)
                                            ph_arena_strdup(&r->arena, item->value));
         json_object_set_new_nocheck(found, item->id,
                                     json_pack("{s:s, s:o, s:o, s:b}", "kind", "domain", "name",
-                                              text_of(item->name), "text", text_of(text), "kept", false));
+                                              ph_json_cstring(item->name), "text", ph_json_cstring(text),
+                                              "kept", false));
     }
 }
 
@@ -601,7 +597,7 @@ static int settle(const struct comparison *c, const struct ph_access_job *job, c
     if (result == PH_OK || ph_error_is_trouble(result)) {
         return result;
     }
-    json_object_set_new(entry, "error", text_of(job->err->text));
+    json_object_set_new(entry, "error", ph_json_cstring(job->err->text));
     return PH_OK;
 }
 

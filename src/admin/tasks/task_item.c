@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/tasks/task_item.h"
 
+#include "base/json.h"
+
 #include <stdlib.h>
 #include <time.h>
 
@@ -32,7 +34,7 @@ static void put_time(json_t *item, const char *key, int64_t unix_ms)
 static void put_text(json_t *item, const char *key, struct ph_bytes text)
 {
     if (text.len > 0) {
-        json_object_set_new(item, key, json_stringn((const char *)text.ptr, text.len));
+        json_object_set_new(item, key, ph_json_string(text));
     }
 }
 
@@ -75,7 +77,5 @@ json_t *ph_task_item(const struct ph_task_row *row, const char *information)
 
 json_t *ph_task_error(const struct ph_error *err)
 {
-    json_t *text = json_string(err->text); /* which may quote what is no UTF-8 */
-    return json_pack("{s:s, s:o}", "class", ph_error_name(err->code), "text",
-                     text == NULL ? json_string(ph_error_name(err->code)) : text);
+    return json_pack("{s:s, s:o}", "class", ph_error_name(err->code), "text", ph_json_cstring(err->text));
 }

@@ -2,6 +2,7 @@
 /* Reads a request's body, and runs operations for the signed-in user. */
 #include "admin/operations/run.h"
 #include "api/account/call-private.h"
+#include "base/json.h"
 #include "base/mem.h"
 
 int ph_account_text(struct ph_account_call *call, const char *name, struct ph_bytes *out_text)
@@ -20,8 +21,7 @@ int ph_account_flag(struct ph_account_call *call, const char *name, bool *out_fl
 
 json_t *ph_account_string(struct ph_bytes text)
 {
-    json_t *value = text.len == 0 ? NULL : json_stringn((const char *)text.ptr, text.len);
-    return value != NULL ? value : json_string("");
+    return ph_json_string(text);
 }
 
 static int collect_item(void *ctx, json_t *item, struct ph_error *err)

@@ -10,6 +10,7 @@
 #include "api/api-private.h"
 #include "api/console.h"
 #include "base/hash.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/work/turnstile.h"
@@ -89,9 +90,7 @@ static void respond_json(struct ph_http_response *response, unsigned status, con
 /* Returns false, for callers that pass it on. */
 static bool refuse(struct ph_http_response *response, unsigned status, const char *reason)
 {
-    json_t *text = json_string(reason); /* fails if the reason was cut inside a character */
-    json_auto_t *problem =
-        json_pack("{s:o}", "error", text != NULL ? text : json_string("the input is not valid"));
+    json_auto_t *problem = json_pack("{s:o}", "error", ph_json_cstring(reason));
     respond_json(response, status, problem);
     if (status == PH_HTTP_UNAUTHORIZED) {
         ph_http_response_add(response, "WWW-Authenticate", "Bearer");
@@ -105,7 +104,7 @@ static void report_failure(const struct ph_account_call *call, int result, struc
     const char *text = call->err->text;
     struct ph_log_line line;
     if (result == PH_EDENIED && json_object_get(call->answer, PH_PAGE_NEEDS_CODE) != NULL) {
-        json_object_set_new(call->answer, "error", json_string(text));
+        json_object_set_new(call->answer, "error", ph_json_cstring(text));
         respond_json(response, PH_HTTP_UNAUTHORIZED, call->answer);
         ph_http_response_add(response, "WWW-Authenticate", "Bearer");
         return;

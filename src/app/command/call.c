@@ -5,6 +5,7 @@
 
 #include "app/command/terminal.h"
 #include "app/config/config.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "base/mem.h"
 
@@ -46,10 +47,8 @@ int ph_cli_exit_code(int class)
 int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err)
 {
     if (ph_cli_has(call, PH_CLI_JSON)) {
-        /* A text may quote bytes that are not UTF-8, which JSON cannot hold. */
-        json_t *text = json_string(err->text);
         json_auto_t *error = json_pack("{s:{s:s, s:o}}", "error", "class", ph_error_name(err->code), "text",
-                                       text == NULL ? json_string(ph_error_name(err->code)) : text);
+                                       ph_json_cstring(err->text));
         PH_LOCAL_HEAP char *line = json_dumps(error, JSON_COMPACT);
         fprintf(stderr, "%s\n", line);
     } else {
@@ -61,14 +60,5 @@ int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err)
 
 json_t *ph_cli_text(const char *text)
 {
-    json_t *value = json_string(text);
-    if (value != NULL) {
-        return value;
-    }
-    PH_LOCAL_HEAP char *plain = ph_strdup(text);
-    for (char *at = plain; *at != '\0'; at++) {
-        *at = (char)((unsigned char)*at < 0x80 ? *at : '?');
-    }
-    value = json_string(plain);
-    return value;
+    return ph_json_cstring(text);
 }

@@ -11,6 +11,7 @@
 
 #include "app/command/terminal.h"
 #include "app/config/tls_settings.h"
+#include "base/json.h"
 #include "base/spool_encryption.h"
 #include "net/x509_file.h"
 
@@ -24,8 +25,7 @@ static void print_problems(const struct ph_cli_call *call, const struct ph_buf *
     struct ph_bytes rest = ph_buf_view(problems);
     while (rest.len > 0) {
         size_t end = ph_bytes_find(rest, '\n');
-        json_t *line = json_stringn((const char *)rest.ptr, end);
-        json_array_append_new(list, line == NULL ? json_string("(line is not valid UTF-8)") : line);
+        json_array_append_new(list, ph_json_string(ph_bytes_first(rest, end)));
         rest = ph_bytes_from(rest, end + 1);
     }
     json_t *all = json_pack("{s:{s:s, s:s, s:o}}", "error", "class", ph_error_name(PH_EINVALID), "text",

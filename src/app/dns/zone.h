@@ -13,6 +13,7 @@
 
 #include "acme/x509.h"
 #include "app/config/config.h"
+#include "base/json.h"
 
 /* Printed instead of address records if the machine has no public address. */
 #define PH_ZONE_ADDRESS_NOTE "; %s. IN A and AAAA: the addresses at which other servers reach this host"
@@ -38,8 +39,7 @@ static inline const char *ph_zone_text(const json_t *object, const char *key)
 /* TEXT may quote what others wrote, in the DNS or in a certificate. */
 static inline json_t *ph_zone_string(const char *text)
 {
-    json_t *value = json_string(text);
-    return value == NULL ? json_string("(text is not valid UTF-8)") : value;
+    return ph_json_cstring(text);
 }
 
 /* Calls EACH with "A" or "AAAA" for every public address on which a listener serves mail or its users (init_dns.c). */

@@ -8,6 +8,7 @@
 #include "app/config/sendmail_paths.h"
 #include "app/storage/layers.h"
 #include "app/storage/site_files-private.h"
+#include "base/json.h"
 #include "smtp/pickup/directory.h"
 
 /* The store, the history, files that have no meaning after a stop, and what a mirror or a restore has copied from a site. */
@@ -28,10 +29,9 @@ static const struct {
 
 void ph_site_omit(json_t *site, const char *key, const char *path, const char *reason)
 {
-    json_t *name = json_string(path);
     json_array_append_new(json_object_get(site, "omitted"),
-                          json_pack("{s:s, s:o, s:s}", "key", key, "path",
-                                    name != NULL ? name : json_string("(not UTF-8)"), "reason", reason));
+                          json_pack("{s:s, s:o, s:o}", "key", key, "path", ph_json_cstring(path), "reason",
+                                    ph_json_cstring(reason)));
 }
 
 /* Returns the number of entries of PATH that FILTER accepts, or -1. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "account/name_guard.h"
+#include "base/json.h"
 #include "base/mem.h"
 #include "jmap/core/accounts.h"
 #include "jmap/core/budget.h"
@@ -96,7 +97,7 @@ void ph_jmap_put_json(struct ph_http_response *response, unsigned status, json_t
 void ph_jmap_problem(struct ph_http_response *response, unsigned status, const char *type, const char *limit,
                      const char *detail)
 {
-    json_t *problem = json_pack("{s:i, s:s}", "status", (int)status, "detail", detail);
+    json_t *problem = json_pack("{s:i, s:o}", "status", (int)status, "detail", ph_json_cstring(detail));
     json_object_set_new(problem, "type",
                         type == NULL ? json_string("about:blank")
                                      : json_sprintf("urn:ietf:params:jmap:error:%s", type));

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/mem.h"
 #include "base/plural.h"
 #include "db/format.h"
@@ -165,9 +166,7 @@ static void compare_past(struct backup *b)
         json_object_set_new(b->manifest, "newer", json_string(counts->newer));
         json_object_set_new(b->manifest, "doubt", json_sprintf(PH_BACKUP_WENT_BACK, counts->newer));
     } else if (past->doubt[0] != '\0') {
-        json_t *text = json_string(past->doubt); /* NULL if it was cut within a character */
-        json_object_set_new(b->manifest, "doubt",
-                            text != NULL ? text : json_string("see posthouse attention"));
+        json_object_set_new(b->manifest, "doubt", ph_json_cstring(past->doubt));
     }
 }
 

@@ -7,6 +7,7 @@
 #include "admin/core/time_range.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "delivery/expand/recipient.h"
 #include "mailauth/feedback/message.h"
@@ -47,10 +48,10 @@ static void take_unreadable(void *ctx, const char *domain, const char *file_name
     ph_uuid_format(&email->id, id);
     ph_feedback_totals_add_unreadable(
         search->totals, domain,
-        json_pack("{s:o, s:o, s:s, s:o, s:s, s:o}", "user", ph_op_string(email->mailboxes[0]->user),
+        json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "user", ph_op_string(email->mailboxes[0]->user),
                   "mailbox", ph_op_mailbox_string(search->op, email->mailboxes[0]->name), "id", id,
-                  "received", ph_op_date(email->row.internal_date_ms), "file", file_name, "reason",
-                  ph_op_string(ph_bytes_str(reason))));
+                  "received", ph_op_date(email->row.internal_date_ms), "file", ph_json_cstring(file_name),
+                  "reason", ph_op_string(ph_bytes_str(reason))));
 }
 
 /* An old row has no structure, so its message must be opened. */

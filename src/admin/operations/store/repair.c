@@ -6,6 +6,7 @@
 #include "task/repair/repair.h"
 #include "admin/core/time_range.h"
 #include "admin/operations/functions.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "base/problems.h"
 #include "db/trusted_date.h"
@@ -135,7 +136,9 @@ static void add_check_members(json_t *item, const struct ph_repair *repair, cons
     const char *mailbox = json_string_value(json_object_get(item, "mailbox"));
     const char *blob = json_string_value(json_object_get(item, "blob"));
     /* The table that `check` prints has no column for the mailbox id. */
-    json_t *text = mailbox == NULL ? json_string(problem) : json_sprintf("%s (mailbox %s)", problem, mailbox);
+    PH_LOCAL_ARENA(arena);
+    json_t *text = ph_json_cstring(
+        mailbox == NULL ? problem : ph_arena_printf(&arena, "%s (mailbox %s)", problem, mailbox));
     json_object_update_missing_new(item, json_pack("{s:s, s:s, s:s, s:s, s:s, s:o, s:s}", "user", "", "name",
                                                    "", "mailbox", "", "message", "", "content",
                                                    blob == NULL ? "" : blob, "text", text, "operation",

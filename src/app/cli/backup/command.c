@@ -58,8 +58,8 @@ struct report {
 static void wrong(const char *generation, const char *path, const char *text, void *ctx)
 {
     const struct report *report = ctx;
-    json_array_append_new(report->wrong,
-                          json_pack("{s:s, s:s, s:s}", "generation", generation, "path", path, "text", text));
+    json_array_append_new(report->wrong, json_pack("{s:s, s:o, s:o}", "generation", generation, "path",
+                                                   ph_json_cstring(path), "text", ph_json_cstring(text)));
     if (!ph_cli_has(report->call, PH_CLI_JSON)) {
         ph_terminal_put(stdout, ph_bytes_str(generation));
         putchar('\t');

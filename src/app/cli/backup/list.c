@@ -182,8 +182,7 @@ static int add_item(const char *generation, void *ctx)
     if (ph_backup_read_manifest(listing->directory, generation, &manifest, &reason) == PH_OK) {
         add_summary(item, manifest);
     } else {
-        json_t *text = json_string(reason.text);
-        json_object_set_new(item, "error", text != NULL ? text : json_string("its manifest cannot be read"));
+        json_object_set_new(item, "error", ph_json_cstring(reason.text));
         listing->has_damage = true;
     }
     /* The last item is the one that a restore chooses. */

@@ -17,6 +17,7 @@
 #include "app/command/check_config.h"
 #include "app/command/terminal.h"
 #include "app/storage/channel.h"
+#include "base/json.h"
 #include "base/plural.h"
 
 struct export
@@ -40,7 +41,8 @@ static void say_problem(void *ctx, const char *where, const char *text)
 {
     struct export *export = ctx;
     warn(export, where, text);
-    json_array_append_new(export->problems, json_pack("{s:s, s:s}", "where", where, "text", text));
+    json_array_append_new(export->problems, json_pack("{s:o, s:o}", "where", ph_json_cstring(where), "text",
+                                                      ph_json_cstring(text)));
 }
 
 static void went_on(void *ctx, const struct ph_account_export_counts *so_far)

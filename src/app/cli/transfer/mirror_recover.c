@@ -70,8 +70,8 @@ static void on_change(void *ctx, const char *kind, const char *name, const char 
         return;
     }
     json_object_set_new_nocheck(run->reported, ph_buf_cstr(&line), json_true());
-    json_array_append_new(
-        run->changes, json_pack("{s:s, s:o, s:s}", "kind", kind, "name", ph_cli_text(name), "text", text));
+    json_array_append_new(run->changes, json_pack("{s:s, s:o, s:o}", "kind", kind, "name", ph_cli_text(name),
+                                                  "text", ph_cli_text(text)));
     print_line(run, &line);
 }
 
