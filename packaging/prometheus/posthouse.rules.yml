@@ -78,7 +78,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} could not hold failed mail, which is lost unless its bounce arrives"
-          action: "Run `posthouse queue list --state undeliverable`, then release or delete mail, or raise `outbound.undeliverable_bytes`"
+          action: "Its content is damaged. Find the messages by the log event `undeliverable-not-held`, and run `posthouse check`"
 
       # ---- Users ----
 

@@ -35,6 +35,8 @@ struct ph_sending_options {
     unsigned user_limit_per_day;
     bool lets_users_forward; /* self_service.outside_forwarding */
     uint64_t owner_bytes;    /* the most queued mail of one owner; 0 for no limit */
+    uint64_t
+        undeliverable_bytes; /* of held mail, above which strangers' mail is not queued; 0 for no limit */
 };
 
 /* See delivery/filing/filter.h. */
@@ -118,7 +120,7 @@ enum ph_refusal {
     PH_REFUSAL_SENDER,      /* it is not the account's */
     PH_REFUSAL_BLOCKED,     /* by an access list */
     PH_REFUSAL_POSTER,      /* the group does not accept this origin */
-    PH_REFUSAL_QUEUE_SHARE, /* the owner of an outside copy has too much mail in the queue */
+    PH_REFUSAL_QUEUE_SHARE, /* the queue has no room for an outside copy */
     PH_REFUSAL_FILTER,      /* by a milter, in ph_delivery_finish */
     PH_REFUSAL_BARE_CR,     /* in the header of a user, likewise */
 };

@@ -44,8 +44,8 @@ def test_failed_mail_of_one_customer_leaves_room_for_that_of_another(make):
     site = make(outbound={"undeliverable_bytes": 2 * 65536})
     site.relay.replies |= dict.fromkeys((DEAD, STRANGER), "550 5.1.1 no such user")
     run_all(site, f"alias add {AL} {DEAD} --type forward\nalias add {BEA} {DEAD} --type forward")
-    for recipient in (AL, AL, AL, BEA):
-        assert site.receive(recipient) == 250
+    for recipient, code in ((AL, 250), (AL, 250), (AL, 451), (BEA, 250)):
+        assert site.receive(recipient) == code
         site.settle("held")
     assert [len(site.queue("--user", user)) for user in (AL, BEA)] == [2, 1]
 

@@ -4,14 +4,15 @@
 import types
 
 import pytest
+from incoming import connection, rcpt_code
 from routed import routed, send_to_each, verdicts
 from sending import USER, inbox, letter, submit
 
 from support import undeliverable
+from support.damage import flip, rows
 from support.metrics import metrics_of
-from support.problems import assert_reported
 from support.process import until
-from support.queue_admin import queued
+from support.queue_admin import queued, wait_deferred
 from support.remedies import accept_event
 from support.undeliverable import CAROL, DOCTOR, INFO, attention, only_held, receive
 
@@ -136,30 +137,49 @@ def test_mail_that_asks_for_no_bounce_is_not_held(make_forwarder):
     assert [event["result"] for event in server.events("outbound")] == ["failed"]
 
 
-@pytest.mark.problem("UNDELIVERABLE_LIMIT", "MAIL_LOST")
-def test_strangers_cannot_hold_more_than_the_limit(make_forwarder):
+@pytest.mark.problem("UNDELIVERABLE_LIMIT")
+def test_above_the_limit_accepted_mail_is_held_and_new_mail_is_deferred(make_forwarder):
     server = make_forwarder(undeliverable_bytes=2 * 65536)
-    for count in (1, 2):
-        assert "undeliverable-limit" not in attention(server)
-        receive(server, f"forged{count}@example.com", INFO)
-        held = only_held(server, count)
+    server.cli("destination", "pause", "all")
+    for number in range(3):
+        receive(server, f"forged{number}@example.com", INFO)
+    wait_deferred(server, 3)
+    assert "undeliverable-limit" not in attention(server)
+    server.cli("destination", "resume", "all")
+    only_held(server, 3)
     server.restart()
-    receive(server, "forged3@example.com", INFO)
-    until(lambda: server.events("dsn-dropped"))
-    assert only_held(server, 2) == held
     assert attention(server)["undeliverable-limit"]["severity"] == "critical"
-    assert "forged3" in server.events("undeliverable-not-held")[0]["sender"]
-    assert_reported(server, "mail-lost")
-    assert metrics_of(server).get("posthouse_outbound_notifications_total", type="unheld") == 1
+    with connection(server) as client:
+        assert rcpt_code(client, INFO) == 451
+
+    server.cli("sieve", "put", USER, "away", "--activate", stdin=b'redirect "alice@example.net";')
+    receive(server, CAROL, USER)
+    assert len(inbox(server)) == 1 and len(queued(server)) == 3
 
     server.alias_add(USER, "alice@example.net", "forward")
+    with connection(server) as client:
+        assert rcpt_code(client, USER) == 451
     submit(server, ["bob@example.net"], letter())
-    assert only_held(server, 3)[2]["user"] == USER
+    assert only_held(server, 4)[3]["user"] == USER
 
-    server.cli("queue", "delete", "--state", "undeliverable")
+    server.cli("queue", "delete", "--state", "undeliverable", "--yes")
     receive(server, "forged4@example.com", INFO)
     assert "forged4" in only_held(server)[0]["sender"]
     assert list(attention(server)) == ["undeliverable"]
+
+
+@pytest.mark.problem("MAIL_LOST")
+def test_failed_mail_with_damaged_content_is_reported(make_forwarder):
+    server = make_forwarder()
+    server.cli("destination", "pause", "all")
+    receive(server, CAROL, INFO)
+    wait_deferred(server)
+    server.stop()
+    [(segment, offset, length)] = rows(server, "SELECT segment, offset, length FROM blobs")
+    flip(server.data_dir / "segments" / f"{segment:08}.seg", offset + length // 2)
+    server.start().cli("destination", "resume", "all")
+    until(lambda: server.events("undeliverable-not-held"))
+    assert metrics_of(server).get("posthouse_outbound_notifications_total", type="unheld") == 1
     accept_event(server, "mail-lost")
 
 

@@ -172,10 +172,10 @@ void ph_survey_server(struct ph_survey *survey)
     check_jobs(survey, is_store_down);
     check_route_ports(survey);
     if (runner != NULL && ph_runner_is_hold_full(runner)) {
-        ph_survey_add(survey,
-                      (struct ph_problem){
-                          PH_PROBLEM_UNDELIVERABLE_LIMIT,
-                          "held mail has reached outbound.undeliverable_bytes, so further mail that can be "
-                          "neither delivered nor returned is lost, unless its customer has little of it"});
+        ph_survey_add(
+            survey,
+            (struct ph_problem){
+                PH_PROBLEM_UNDELIVERABLE_LIMIT,
+                "held mail has reached outbound.undeliverable_bytes, so incoming mail for outside addresses is deferred, unless its customer has little of it"});
     }
 }

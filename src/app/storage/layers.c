@@ -510,6 +510,7 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .sending.user_limit_per_hour = root->outbound.user_limit_per_hour,
         .sending.user_limit_per_day = root->outbound.user_limit_per_day,
         .sending.owner_bytes = root->outbound.owner_bytes,
+        .sending.undeliverable_bytes = root->outbound.undeliverable_bytes,
         .checks_from_header = root->smtp.check_from_header,
         .allows_any_sender = root->smtp.send_as_others,
         .has_strict_senders = root->smtp.strict_senders,

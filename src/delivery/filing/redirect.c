@@ -174,10 +174,14 @@ static int add_outside(struct ph_delivery *delivery, unsigned index, const struc
     const struct ph_delivery_target *target = &delivery->targets.list[index];
     const bool is_own = outside->forwarder.len == 0 && !action->is_trusted;
     const char *address = ph_arena_strdup(&delivery->arena, outside->address);
-    const enum ph_forwarding decision =
+    enum ph_forwarding decision =
         outside->is_routed ? PH_FORWARDING_ALLOWED
                            : ph_forwarding_decide(delivery, is_own ? target->target.user : outside->forwarder,
                                                   target->target.user, outside->address, is_own);
+    if (decision == PH_FORWARDING_ALLOWED && !action->is_trusted &&
+        ph_owner_is_hold_full(delivery, target->target.user)) {
+        decision = PH_FORWARDING_HOLD_FULL;
+    }
     struct ph_redirect *redirect = found->redirect;
     const unsigned count = redirect->recipient_count;
     if (decision != PH_FORWARDING_ALLOWED) {

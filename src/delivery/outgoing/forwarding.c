@@ -45,7 +45,8 @@ const char *ph_forwarding_reason(enum ph_forwarding decision)
         [PH_FORWARDING_BANNED] = "forwarding to outside addresses is not allowed (outside-forwarding)",
         [PH_FORWARDING_SUSPENDED] = "the user or their domain is suspended",
         [PH_FORWARDING_DISABLED] = "the user is disabled or deleted in the directory",
-        [PH_FORWARDING_QUEUE_SHARE] = "the user has too much mail in the queue (outbound.owner_bytes)"};
+        [PH_FORWARDING_QUEUE_SHARE] = "the user has too much mail in the queue (outbound.owner_bytes)",
+        [PH_FORWARDING_HOLD_FULL] = "too much undeliverable mail is held (outbound.undeliverable_bytes)"};
     return reasons[decision];
 }
 

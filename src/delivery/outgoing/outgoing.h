@@ -123,7 +123,8 @@ enum ph_forwarding {
     PH_FORWARDING_BANNED,
     PH_FORWARDING_SUSPENDED,
     PH_FORWARDING_DISABLED,
-    PH_FORWARDING_QUEUE_SHARE
+    PH_FORWARDING_QUEUE_SHARE,
+    PH_FORWARDING_HOLD_FULL
 };
 
 /* Decides whether mail may go on to the outside ADDRESS by a forward or a script of USER, or if that is empty, by the alias SOURCE. */

@@ -13,7 +13,7 @@
 #include "delivery/policy/rules.h"
 #include "queue/queue.h"
 
-enum { MESSAGES_MAX = 16 };
+enum { MESSAGES_MAX = 16, RESERVE_DIVISOR = 16 };
 
 /* ---- Who is responsible ---- */
 
@@ -70,29 +70,80 @@ bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes
     return is_used;
 }
 
-/* A forward is withheld instead (forwarding.c). A report must leave, so that the mail that it is about can leave the queue. */
+struct held_bytes {
+    struct ph_accounts *accounts;
+    struct ph_bytes domain;
+    uint64_t of_customer;  /* of that domain */
+    uint64_t of_strangers; /* for all customers, without what their users submitted */
+};
+
+static void add_held(const struct ph_queue_message *message, void *ctx)
+{
+    struct held_bytes *held = ctx;
+    if (message->hold == PH_HOLD_UNDELIVERABLE) {
+        const uint64_t bytes =
+            message->size > PH_QUEUE_HELD_BYTES_MIN ? message->size : PH_QUEUE_HELD_BYTES_MIN;
+        const struct ph_bytes domain = ph_domain_of(ph_bytes_str(ph_queue_owner(message)));
+        held->of_customer += ph_domains_have_same_customer(held->accounts, domain, held->domain) ? bytes : 0;
+        held->of_strangers +=
+            (ph_entry_info(message->origin.entry)->rules & PH_ORIGIN_LIMITED) != 0 ? 0 : bytes;
+    }
+}
+
+/* Above the limit each customer has a reserve. Together, those are at most as large as the limit. */
+bool ph_owner_is_hold_full(const struct ph_delivery *delivery, struct ph_bytes owner)
+{
+    const struct ph_sending_options *sending = &delivery->shared->options.sending;
+    const uint64_t max_bytes = sending->undeliverable_bytes;
+    if (max_bytes == 0 || sending->queue == NULL || delivery->outgoing.resumed != NULL ||
+        ph_delivery_has(delivery, PH_ORIGIN_LIMITED) || ph_delivery_has(delivery, PH_ORIGIN_AUTOMATIC)) {
+        return false;
+    }
+    struct ph_queue_stats stats;
+    ph_queue_get_stats(sending->queue, &stats);
+    if (stats.undeliverable_bytes < max_bytes) {
+        return false;
+    }
+    struct held_bytes held = {delivery->shared->options.accounts, ph_domain_of(owner)};
+    ph_queue_each_held(sending->queue, add_held, &held);
+    return held.of_customer > max_bytes / RESERVE_DIVISOR || held.of_strangers / 2 >= max_bytes;
+}
+
+/* Returns why OWNER can have no further copy, or NULL. A forward above the share is withheld instead (forwarding.c). */
+static const char *lack_of_room(const struct ph_delivery *delivery, struct ph_bytes owner, bool is_forward)
+{
+    return !is_forward && ph_owner_has_used_share(delivery, owner)
+               ? "too much mail of its owner is queued (outbound.owner_bytes)"
+           : ph_owner_is_hold_full(delivery, owner) ? ph_forwarding_reason(PH_FORWARDING_HOLD_FULL)
+                                                    : NULL;
+}
+
+/* A report must leave, so that the mail that it is about can leave the queue. */
 int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address,
                          const struct ph_resolved *resolved, struct ph_error *err)
 {
     const struct ph_origin *origin = &delivery->origin;
-    if (delivery->shared->options.sending.owner_bytes == 0 || origin->entry == PH_ENTRY_REPORT ||
-        origin->entry == PH_ENTRY_JOURNAL || origin->entry == PH_ENTRY_PROBLEM) {
+    if (origin->entry == PH_ENTRY_REPORT || origin->entry == PH_ENTRY_JOURNAL ||
+        origin->entry == PH_ENTRY_PROBLEM) {
         return PH_OK;
     }
-    struct ph_bytes owner = origin->owner;
-    bool is_used = resolved->direct.len > 0 && ph_owner_has_used_share(delivery, owner);
-    for (unsigned i = 0; !is_used && i < resolved->targets.outside_count; i++) {
+    const char *reason = resolved->direct.len > 0 ? lack_of_room(delivery, origin->owner, false) : NULL;
+    struct ph_bytes checked = {0}; /* the targets of a large group have one owner */
+    for (unsigned i = 0; reason == NULL && i < resolved->targets.outside_count; i++) {
         const struct ph_outside_target *target = &resolved->targets.outside[i];
-        owner = target->is_routed
-                    ? origin->owner
-                    : ph_owner_of_target(delivery, origin->account, target->forwarder, target->source);
-        is_used =
-            (target->is_routed || target->forwarder.len == 0) && ph_owner_has_used_share(delivery, owner);
+        const struct ph_bytes owner =
+            target->is_routed
+                ? origin->owner
+                : ph_owner_of_target(delivery, origin->account, target->forwarder, target->source);
+        const bool is_forward = !target->is_routed && target->forwarder.len > 0;
+        if (checked.len == 0 || !ph_bytes_eq(owner, checked)) {
+            reason = lack_of_room(delivery, owner, is_forward);
+            checked = is_forward ? checked : owner;
+        }
     }
-    if (!is_used) {
+    if (reason == NULL) {
         return PH_OK;
     }
-    static const char reason[] = "too much mail of its owner is queued (outbound.owner_bytes)";
     delivery->refusal = PH_REFUSAL_QUEUE_SHARE;
     ph_outcome_refuse(delivery, address, resolved->targets.owner, reason);
     return ph_fail(err, PH_EOVERQUOTA, "%s", reason);

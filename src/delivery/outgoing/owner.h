@@ -22,7 +22,10 @@ struct ph_bytes ph_owner_of_target(const struct ph_delivery *delivery, struct ph
 bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes owner);
 /* Reports whether OWNER has as much mail in the queue as it may, and raises that as a problem. Never for mail that was in the queue before. */
 bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes owner);
-/* Refuses ADDRESS temporarily, with PH_EOVERQUOTA, if the owner of one of its outside copies has used its share. */
+/* Reports whether so much undeliverable mail is held that a new copy of OWNER must not be queued. Anyone can cause such mail with a
+ * forged sender. Never for mail of a user, a local program or the server, so that a stranger cannot stop that. */
+bool ph_owner_is_hold_full(const struct ph_delivery *delivery, struct ph_bytes owner);
+/* Refuses ADDRESS temporarily, with PH_EOVERQUOTA, if one of those two limits applies to one of its outside copies. */
 int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address,
                          const struct ph_resolved *resolved, struct ph_error *err) PH_MUST_USE;
 /* Returns PH_EDENIED for automatic mail of a suspended owner. Only a report for a local user passes. Also refuses a journal

@@ -6,18 +6,15 @@
  * The copy is stored with the bounce, and before the failures are recorded. Only the success of the bounce deletes it. So whatever
  * else happens to the bounce (a refusal, its expiry, its deletion, a crash), the mail stays held.
  *
- * Anyone can cause such mail with a forged sender, so its total size is limited. Mail of a user or a local program is held even
- * above the limit, so that a stranger cannot cause its loss. So is that of a customer who has little of it.
+ * Accepted mail is always held. The limit on its total size defers new mail instead (delivery/outgoing/owner.h).
  */
-#include "account/customers.h"
-#include "account/domain_settings.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "delivery/outgoing/sending.h"
 #include "delivery/resume.h"
 #include "outbound/runner/runner-private.h"
 
-enum { PIECE_BYTES = 65536, MEMORY_BYTES = 256 * 1024, RESERVE_DIVISOR = 16 };
+enum { PIECE_BYTES = 65536, MEMORY_BYTES = 256 * 1024 };
 
 void ph_undeliverable_init(struct ph_undeliverable *mail, struct ph_attempt *attempt,
                            const struct ph_dsn *dsn)
@@ -38,43 +35,6 @@ bool ph_runner_is_hold_full(const struct ph_runner *runner)
     struct ph_queue_stats stats;
     ph_queue_get_stats(runner->options.queue, &stats);
     return max_bytes > 0 && stats.undeliverable_bytes >= max_bytes;
-}
-
-static bool is_submitted(const struct ph_queue_message *message)
-{
-    return (ph_entry_info(message->origin.entry)->rules & PH_ORIGIN_LIMITED) != 0;
-}
-
-struct usage {
-    struct ph_accounts *accounts;
-    struct ph_bytes domain;
-    uint64_t customer_bytes; /* of that domain's customer */
-    uint64_t stranger_bytes; /* of all customers, without what their users submitted */
-};
-
-static void add_usage(const struct ph_queue_message *message, void *ctx)
-{
-    struct usage *usage = ctx;
-    if (message->hold == PH_HOLD_UNDELIVERABLE) {
-        const uint64_t bytes =
-            message->size > PH_QUEUE_HELD_BYTES_MIN ? message->size : PH_QUEUE_HELD_BYTES_MIN;
-        const struct ph_bytes domain = ph_domain_of(ph_bytes_str(ph_queue_owner(message)));
-        usage->customer_bytes +=
-            ph_domains_have_same_customer(usage->accounts, domain, usage->domain) ? bytes : 0;
-        usage->stranger_bytes += is_submitted(message) ? 0 : bytes;
-    }
-}
-
-/* Above the limit each customer has a reserve. Together, those are at most as large as the limit. */
-static bool has_room(const struct ph_runner *runner, const struct ph_queue_message *copy)
-{
-    const uint64_t max_bytes = runner->options.limits.undeliverable_bytes;
-    struct usage usage = {runner->options.accounts, ph_domain_of(ph_bytes_str(ph_queue_owner(copy)))};
-    if (is_submitted(copy) || !ph_runner_is_hold_full(runner)) {
-        return true;
-    }
-    ph_queue_each_held(runner->options.queue, add_usage, &usage);
-    return usage.customer_bytes <= max_bytes / RESERVE_DIVISOR && usage.stranger_bytes / 2 < max_bytes;
 }
 
 /* ---- Holding ---- */
@@ -123,10 +83,6 @@ static int add_copy(struct ph_undeliverable *mail, struct ph_plan *plan, struct 
     const struct ph_runner_options *options = &attempt->runner->options;
     struct ph_error reason = {0};
     if (copy->recipient_count == 0 || options->limits.undeliverable_bytes == 0) {
-        return PH_OK;
-    }
-    if (!has_room(attempt->runner, copy)) {
-        ph_report_notice(attempt, PH_RUNNER_NOTICE_UNHELD, NULL, "outbound.undeliverable_bytes is reached");
         return PH_OK;
     }
     int result = read_content(mail, &reason);
