@@ -55,6 +55,19 @@ def test_two_servers_on_one_store(online):
     assert f"process {online.process.pid} has the store open" in result.stderr.decode()
 
 
+@pytest.mark.parametrize(("first", "second", "overlaps"), [
+    ("127.0.0.1:8000", "0.0.0.0:8000", True), ("[::]:8000", "[::1]:8000", True), ("[::1]:8000", "[0::1]:8000", True),
+    ("unix:/run/a", "unix:/run/a", True), ("unix:/run/a", "unix:/run/b", False), ("0.0.0.0:8000", "[::]:8000", False),
+    ("127.0.0.1:8000", "127.0.0.2:8000", False), ("0.0.0.0:8000", "0.0.0.0:8443", False), ("0.0.0.0:0", "0.0.0.0:0", False),
+])  # fmt: skip
+def test_listeners_that_overlap_are_a_configuration_error(offline, first, second, overlaps):
+    listeners = [{"protocol": "pop3", "address": address, "tls": "none"} for address in (first, second)]
+    offline.config_path.write_text(json.dumps({**offline.config, "listeners": listeners}))
+    result = offline.cli("check-config", check=False)
+    assert result.returncode == (78 if overlaps else 0)
+    assert (f"listeners.1.address: expected another port or path, because listeners.0 has {first}" in result.stderr.decode()) == overlaps
+
+
 def test_port_in_use(offline):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]

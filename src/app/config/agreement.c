@@ -10,6 +10,7 @@
 
 #include "delivery/notice/quota_text.h"
 #include "directory/oidc.h"
+#include "dns/endpoint.h"
 
 enum { KEY_PATH_MAX = 256 };
 
@@ -89,6 +90,45 @@ static void refuse_key(struct ph_config_document *document, int listener, size_t
     snprintf(path, sizeof path, "listeners.%zu.%s", index, key);
     const int node = ph_config_node_get(document, listener, key);
     ph_config_document_problem(document, node == 0 ? listener : node, path, "%s", problem);
+}
+
+static bool is_wildcard(const struct ph_address *address)
+{
+    static const uint8_t zeros[sizeof address->ip];
+    const size_t start = ph_address_is_ipv4(address) ? sizeof address->ip - sizeof(struct in_addr) : 0;
+    return memcmp(address->ip + start, zeros, sizeof address->ip - start) == 0;
+}
+
+/* Port 0 picks a free port, and [::] does not include IPv4 (net/listen_socket.c). */
+static bool addresses_overlap(struct ph_bytes one, struct ph_bytes other)
+{
+    struct ph_endpoint a;
+    struct ph_endpoint b;
+    if (ph_bytes_starts(one, PH_BYTES("unix:"))) {
+        return ph_bytes_eq(one, other);
+    }
+    return ph_endpoint_parse(one, &a) && ph_endpoint_parse(other, &b) && a.port != 0 && a.port == b.port &&
+           ph_address_is_ipv4(&a.address) == ph_address_is_ipv4(&b.address) &&
+           (is_wildcard(&a.address) || is_wildcard(&b.address) ||
+            memcmp(a.address.ip, b.address.ip, sizeof a.address.ip) == 0);
+}
+
+/* Compares the listener number INDEX with those before it. Optional ones count too, because the second could never be opened. */
+static void check_address(struct ph_config_document *document, const yaml_node_item_t *listeners,
+                          size_t index)
+{
+    const struct ph_bytes address = text_of(document, listeners[index], "address", "");
+    for (size_t i = 0; i < index; i++) {
+        const struct ph_bytes other = text_of(document, listeners[i], "address", "");
+        if (addresses_overlap(address, other)) {
+            char problem[KEY_PATH_MAX];
+            (void)snprintf(problem, sizeof problem,
+                           "expected another port or path, because listeners.%zu has %.*s", i, (int)other.len,
+                           (const char *)other.ptr);
+            refuse_key(document, listeners[index], index, "address", problem);
+            return;
+        }
+    }
 }
 
 /* A key that would have no effect is an error, because the listener would be less protected than it seems. */
@@ -426,6 +466,7 @@ void ph_config_check_agreement(struct ph_config_document *document)
     for (const yaml_node_item_t *item = list->data.sequence.items.start; item < list->data.sequence.items.top;
          item++) {
         char path[KEY_PATH_MAX];
+        check_address(document, list->data.sequence.items.start, index);
         check_client_certificate(document, *item, index);
         snprintf(path, sizeof path, "listeners.%zu.tls", index++);
         check_listener(document, *item, path, has_tls);
