@@ -81,7 +81,6 @@ sources = files(
   'operations/accounts/user_export.c',
   'operations/accounts/user_import.c',
   'operations/functions.c',
-  'operations/mail/check_junk.c',
   'operations/mail/decrypt.c',
   'operations/mail/deliver.c',
   'operations/mail/expire.c',

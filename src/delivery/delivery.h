@@ -69,7 +69,8 @@ struct ph_deliveries_options {
     bool checks_from_header; /* of PH_ORIGIN_LOGGED_IN */
     bool allows_any_sender;  /* smtp.send_as_others */
     bool has_strict_senders; /* smtp.strict_senders */
-    bool tags_spam;          /* by default, because no listener shows Junk */
+    bool offers_pop3;        /* this server has such a listener */
+    bool offers_folders;     /* it has one for IMAP or JMAP */
     const char *spam_header; /* see delivery/filter/spam_header.h; NULL for none */
     const char *spam_score_header;
     const char *authserv_id;     /* our name in Authentication-Results; NULL if senders are not checked */

@@ -19,6 +19,7 @@ sources = files(
   'filing/redirect.c',
   'filing/room.c',
   'filing/script_threads.c',
+  'filing/spam.c',
   'filter/chain.c',
   'filter/edit.c',
   'filter/milter.c',

@@ -16,7 +16,7 @@ from support.process import until
 UNRECORDED = {
     "session show", "clock show", "check damaged",
     "alias check", "user locate", "alias list", "app-password list", "certificate list", "ldap lookup",
-    "junk check", "route test", "retention preview", "mirror status",
+    "route test", "retention preview", "mirror status",
     "audit", "backup state", "check", "connection list", "deliver", "dkim list", "domain describe", "domain list", "health",
     "admin list", "support list", "domain show", "domain totals", "user details",
     "hold list", "attention", "domain check", "statistics",

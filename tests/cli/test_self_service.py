@@ -144,6 +144,7 @@ def test_a_user_has_a_limited_number_of_sender_rules(server):
 
 def test_the_cost_of_junk_does_not_grow_with_the_folder(server):
     user, page = new_user(server, "much-junk")
+    server.cli("mailbox", "create", user, "Junk")
     costs = []
     for numbers in (range(60), range(60, 400)):
         with server.admin() as admin:

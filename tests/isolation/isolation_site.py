@@ -120,7 +120,7 @@ class TwoCustomers(Site):
               for group, member in [(TEAM, CLERK), (TEAM, BEA), (TEAM, ADVISER), (HIDDEN_GROUP, QUIET), (BOARD, HIDDEN_GROUP)]),
             *((f"PUT /address/aliases/{user}/sources/{alias}", None)
               for alias, user in [(INFO, CLERK), (FULL, HOARDER), (HIDDEN_ALIAS, BEA)]),
-            *((f"PUT /users/{user}/mailboxes/Junk", None) for user in BANK_USERS),  # or else spam that is addressed to them creates it
+            *((f"PUT /users/{user}/mailboxes/Junk", None) for user in BANK_USERS),
             (f"PUT /policy/posters/{HIDDEN_GROUP}/{QUIET}", None), (f"PUT /policy/send-as/{INFO}/{QUIET}", None),
             (f"PUT /policy/senders/{MARKER}.example?user={BEA}", {"action": "block"}), ("PUT /policy/retention/bank.test", {"days": "900"}),
             (f"PUT /sieve/{BRUNO}/scripts/{MARKER}?activate", f'require "copy"; redirect :copy "{SLOW_HOME}";'.encode()),

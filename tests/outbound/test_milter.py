@@ -279,6 +279,7 @@ def test_sessions_wait_for_a_milter_without_a_thread(make_milter, filtered):
 def test_only_a_verdict_that_the_milter_wrote_files_into_junk(make_milter, filtered):
     milter = make_milter()
     server = filtered(milter)
+    server.cli("mailbox", "create", USER, "Junk")
     receive(server, [USER], b"X-Spam: Yes\r\n" + MESSAGE)
     for field, value in (("X-Spam-Status", "No, score=1.0"), ("X-Spam", "Yes"), ("X-Spam-Flag", "YES"), ("X-Spam-Status", "Yes, score=9")):
         milter.script["E"] = packet("h", field, value) + CONTINUE

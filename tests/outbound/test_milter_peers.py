@@ -83,6 +83,7 @@ def test_rspamd_rejects_files_into_junk_and_learns(rspamd, make_server, dns):
     server.user_add(USER, PASSWORD)
     script = b'require ["spamtest", "relational", "comparator-i;ascii-numeric", "editheader"];\n' + b"".join(
         b'if spamtest :value "eq" :comparator "i;ascii-numeric" "%d" { addheader "X-Spamtest" "%d"; }\n' % (n, n) for n in range(11))
+    server.cli("mailbox", "create", USER, "Junk")
     server.cli("sieve", "put", USER, "score", "--activate", stdin=script)
     head = b"Date: Mon, 5 Jan 2026 10:00:00 +0000\r\nMessage-ID: <1@example.com>\r\nMIME-Version: 1.0\r\nContent-Type: text/plain\r\n"
     with connection(server) as client:

@@ -71,6 +71,7 @@ def make_mx(make_server, zone):
     def make(settings=None, listeners=None, **checks):
         server = make_server(settings={"dns": zone[0].settings, "sender_auth": checks} | (settings or {}), listeners=listeners)
         server.user_add(USER, PASSWORD)
+        server.cli("mailbox", "create", USER, "Junk")
         return server
 
     return make

@@ -199,8 +199,13 @@ def check_relayed_mail_gets_no_new_fields_that_a_signature_may_cover(site):
 # ---- Spam ----
 
 
+def add_imap_users(site, *users):
+    site.add(*users)
+    assert [site.login(user) for user in users] == [logins.OK] * len(users)
+
+
 def check_spam_stays_with_a_user_who_forwards_or_redirects(site):
-    site.add(ANN, BOB, CY)
+    add_imap_users(site, ANN, BOB, CY)
     forward(site, ANN, HOME, ANN)
     forward(site, BOB, HOME)
     site.put_script(CY, f'redirect "{HOME}";')
@@ -225,7 +230,7 @@ def check_spam_for_an_alias_is_sent_on_but_never_bounced(site):
 
 
 def check_only_fileinto_or_an_allow_entry_overrides_a_verdict(site):
-    site.add(ANN, BOB, CY)
+    add_imap_users(site, ANN, BOB, CY)
     site.put_script(ANN, "keep;")
     site.put_script(BOB, 'require "fileinto"; fileinto "INBOX";')
     run(site, f"sender allow 127.0.0.2 --user {CY}\nsender allow {STRANGER}")  # nothing has verified the address
@@ -236,11 +241,25 @@ def check_only_fileinto_or_an_allow_entry_overrides_a_verdict(site):
 
 
 def check_spam_is_only_tagged_where_junk_cannot_be_read(site):
-    site.add(ANN, BOB, CY)
+    add_imap_users(site, ANN, BOB, CY)
     run(site, f"user set {ANN} --protocols pop3,submission\npolicy set {BOB} spam tag")
     for user in (ANN, BOB, CY):
         assert receive(site, user, "pills", SPAM) == OK
     assert [site.inbox(user) for user in (ANN, BOB, CY)] == [["pills"], ["pills"], []]
+
+
+def check_spam_goes_where_the_user_reads(site):
+    site.add(ANN, BOB, CY)
+    for user in (ANN, BOB):
+        site.run("mailbox", "create", user, "Junk")
+    assert site.login(ANN, protocol="pop3") == site.login(ANN, protocol="submission") == logins.OK
+    for user in (ANN, BOB, CY):
+        assert receive(site, user, "first", SPAM) == OK
+    assert [site.inbox(user) for user in (ANN, BOB, CY)] == [["first"], [], ["first"]]
+    assert site.folders(ANN)["INBOX"][0].count(SPAM.strip().encode()) == 2
+    assert site.login(ANN) == site.login(ANN, protocol="pop3") == logins.OK
+    assert receive(site, ANN, "second", SPAM) == OK
+    assert (site.inbox(ANN), site.inbox(ANN, "Junk")) == (["first"], ["second"])
 
 
 # ---- Policy ----
@@ -405,7 +424,8 @@ def check_an_outside_journal_loses_nothing(site):
 
 
 def check_a_domain_moves_in_stages(site):
-    site.add(ANN, BOB)
+    add_imap_users(site, ANN)
+    site.add(BOB)
     group(site, STAFF, ANN, BOB)
     run(site, f"route add {DOMAIN} default\nroute add {BOB} default\npolicy set all outside-forwarding deny")
     for address in (ANN, BOB, f"Not.Moved@{DOMAIN}", STAFF):
@@ -441,6 +461,8 @@ def check_route_test_explains_and_changes_nothing(site):
     assert explain(STRANGER, STAFF) == [
         ("forwarded", PARTNER, ""), ("stored", ANN, "INBOX"), ("stored", BOB, "Lists"),
         ("withheld", HOME, "forwarding to outside addresses is not allowed (outside-forwarding)")]
+    assert explain(STRANGER, ARCHIVE, "--spam") == [("stored", ARCHIVE, "INBOX")]
+    assert site.login(ARCHIVE) == logins.OK
     assert explain(STRANGER, ARCHIVE, "--spam") == [("stored", ARCHIVE, "Junk")]
     [(event, _, reason)] = explain("x@spam.example", BOB)
     assert (event, reason) == ("refused", "@spam.example is blocked for the site")

@@ -1,11 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks of how policy rules are stored and follow accounts, on both engines. Each takes a Site."""
 
-import json
-import os
-
 from support import logins
-from support.dns import NameServer
 from support.lists import Lists
 from support.process import until
 from support.site import DOMAIN
@@ -98,25 +94,7 @@ def check_grants_are_allowed_senders_on_every_server(site):
     until(lambda: senders(BOB) == [BOB, INFO] and senders(ANN) == [ANN])
 
 
-def check_doctor_names_pop3_users_with_junk(site):
-    def findings():
-        with NameServer({}, f"127.77.43.{os.getpid() % 250 + 1}") as dns:
-            resolver = ["--set", f"dns.resolvers=[{dns.address}]", "--set", "dns.dnssec=off"]
-            report = site.server.cli("--json", *resolver, "doctor", check=False).stdout
-        return [finding["do"] for finding in json.loads(report) if finding["check"] == "junk"]
-
-    for user, protocol, mailbox in [(ANN, "pop3", "Junk"), (BOB, "imap", "Junk"), (CY, "pop3", "Other")]:
-        site.add(user)
-        site.run("mailbox", "create", user, "Junk")
-        site.put_script(user, f'require ["fileinto", "mailbox"]; fileinto :create "{mailbox}";')
-        assert site.receive(user) == 250 and site.login(user, protocol=protocol) == logins.OK
-    assert findings() == [f"posthouse policy set {ANN} spam tag"]
-    site.run("policy", "set", ANN, "spam", "tag")
-    assert findings() == []
-
-
 CHECKS = [
     check_rules_follow_a_rename_and_end_with_the_user,
     check_grants_are_allowed_senders_on_every_server,
-    check_doctor_names_pop3_users_with_junk,
 ]

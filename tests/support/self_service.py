@@ -112,6 +112,7 @@ def pop3_login(server, source, user, password=PASSWORD):
 
 
 def deliver_junk(server, user, subject, author="Pat <pat@example.net>"):
+    server.cli("policy", "set", user, "spam", "file")
     server.deliver(f"X-Spam-Flag: YES\r\nFrom: {author}\r\nSubject: {subject}\r\n\r\nText\r\n".encode(), user)
 
 

@@ -30,8 +30,6 @@ const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes u
 const char *ph_op_group_rights_warning(struct ph_operation *op, struct ph_bytes address);
 /* check_accounts.c: the part of `check` that concerns accounts. It adds to "found" and "repaired" in the result. */
 ph_operation_run ph_op_check_accounts, ph_op_check_mappings;
-/* check_junk.c */
-ph_operation_run ph_op_check_junk;
 /* next_hop.c. Lists the local domains in which no address has a route, as the keys of "unrouted_domains". */
 ph_operation_run ph_op_unrouted_domains;
 /* Describes in one line where queued mail from SENDER to ADDRESS would go, and by which rule. */

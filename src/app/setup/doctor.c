@@ -34,7 +34,6 @@ static const struct {
     {"cluster", ph_doctor_cluster},
     {"residency", ph_doctor_residency},
     {"mappings", ph_doctor_mappings},
-    {"junk", ph_doctor_junk},
     {"backup", ph_doctor_backup},
     {"problems", ph_doctor_problems},
     {"james", ph_doctor_james},

@@ -51,7 +51,7 @@ ph_doctor_check ph_doctor_config;                                      /* doctor
 ph_doctor_check ph_doctor_certificates;                                /* doctor_certificates.c */
 ph_doctor_check ph_doctor_disk, ph_doctor_clock;                       /* doctor_machine.c */
 ph_doctor_check ph_doctor_server, ph_doctor_ports, ph_doctor_mappings; /* doctor_server.c */
-ph_doctor_check ph_doctor_junk, ph_doctor_backup, ph_doctor_problems;  /* doctor_server.c */
+ph_doctor_check ph_doctor_backup, ph_doctor_problems;                  /* doctor_server.c */
 ph_doctor_check ph_doctor_spool;                                       /* doctor_spool.c */
 ph_doctor_check ph_doctor_schema, ph_doctor_cluster;                   /* doctor_store.c */
 ph_doctor_check ph_doctor_encryption;                                  /* doctor_encryption.c */

@@ -146,28 +146,6 @@ void ph_doctor_mappings(struct ph_doctor *doctor)
     json_decref(ask_server(doctor, "alias check", "the aliases, groups and forwards", take_mapping));
 }
 
-static int take_pop3_user(void *ctx, json_t *item, struct ph_error *err)
-{
-    (void)err;
-    const char *user = json_string_value(json_object_get(item, "user"));
-    char what[512];
-    char remedy[512];
-    snprintf(what, sizeof what, "%s last logged in by POP3, and has mail in Junk", user);
-    snprintf(remedy, sizeof remedy, "posthouse policy set %s spam tag", user);
-    ph_doctor_advise(ctx, "POP3 shows only INBOX, so the user may never see that mail.", remedy, what);
-    return PH_OK;
-}
-
-void ph_doctor_junk(struct ph_doctor *doctor)
-{
-    json_t *answer = ask_server(doctor, "junk check", "the Junk mailboxes of POP3 users", take_pop3_user);
-    const json_int_t more = json_integer_value(json_object_get(answer, "more"));
-    if (more > 0) {
-        ph_doctor_note(doctor, "and %lld more; policy set also takes a domain, or all", (long long)more);
-    }
-    json_decref(answer);
-}
-
 /* Returns NULL for a kind that another of doctor's checks reports. */
 static const struct ph_problem_kind *unreported_kind(const char *name)
 {

@@ -438,17 +438,14 @@ static int open_queue(struct ph_layers *layers, struct ph_error *err)
                            : ph_fail(err, result, "cannot open the outbound queue: %.200s", reason.text);
 }
 
-static bool offers_only_pop3(const struct ph_config_root *root)
+static bool offers(const struct ph_config_root *root, enum ph_config_protocol protocol)
 {
-    bool has_pop3 = false;
     for (unsigned i = 0; i < root->listeners_count; i++) {
-        const enum ph_config_protocol protocol = root->listeners[i].protocol;
-        if (protocol == PH_CONFIG_PROTOCOL_IMAP || protocol == PH_CONFIG_PROTOCOL_JMAP) {
-            return false;
+        if (root->listeners[i].protocol == protocol) {
+            return true;
         }
-        has_pop3 = has_pop3 || protocol == PH_CONFIG_PROTOCOL_POP3;
     }
-    return has_pop3;
+    return false;
 }
 
 struct ph_sieve_options ph_layers_sieve(const struct ph_config_root *root)
@@ -516,7 +513,8 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .has_strict_senders = root->smtp.strict_senders,
         .logged_fields = root->log.header_fields,
         .logged_field_count = root->log.header_fields_count,
-        .tags_spam = offers_only_pop3(root),
+        .offers_pop3 = offers(root, PH_CONFIG_PROTOCOL_POP3),
+        .offers_folders = offers(root, PH_CONFIG_PROTOCOL_IMAP) || offers(root, PH_CONFIG_PROTOCOL_JMAP),
     };
     const struct ph_quota_template template = ph_layers_quota_template(root);
     const int made = ph_deliveries_new(&options, &layers->deliveries, err);

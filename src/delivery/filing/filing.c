@@ -7,7 +7,6 @@
 
 #include "account/address.h"
 #include "account/name_guard.h"
-#include "auth/access.h"
 #include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/expand/former_holders.h"
@@ -16,7 +15,6 @@
 #include "delivery/intake/intake.h"
 #include "delivery/notice/notice.h"
 #include "delivery/notice/vacation.h"
-#include "delivery/policy/policy.h"
 #include "delivery/trace.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/user/duplicates.h"
@@ -51,21 +49,6 @@ void ph_filing_add_event(struct ph_delivery *delivery, struct ph_filing *filing,
 }
 
 /* ---- The default mailbox ---- */
-
-/* By default, spam is tagged for a user who could not read Junk. */
-static bool tags_spam(struct ph_delivery *delivery, struct ph_bytes user)
-{
-    const struct ph_deliveries_options *options = &delivery->shared->options;
-    const struct ph_bytes mode =
-        ph_policy_get(options->accounts, PH_SETTING_SPAM, user, user, &delivery->lookup);
-    const struct ph_bytes protocols = ph_access_limits(options->accounts, user, &delivery->lookup).protocols;
-    if (mode.len > 0) {
-        return ph_bytes_eq(mode, PH_BYTES("tag"));
-    }
-    return options->tags_spam || (ph_bytes_has_word(protocols, PH_BYTES("pop3")) &&
-                                  !ph_bytes_has_word(protocols, PH_BYTES("imap")) &&
-                                  !ph_bytes_has_word(protocols, PH_BYTES("jmap")));
-}
 
 /* Returns the folder that the recipient's subaddress names, or nothing. */
 static struct ph_bytes subaddress_folder(struct ph_delivery *delivery, struct ph_bytes user,
@@ -423,7 +406,7 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
     PH_TRY(ph_scripts_active(delivery->shared->options.mailboxes, d.user, &active, &delivery->error));
     const bool has_scripts = active.exists || ph_compiled_scripts_has_admin(scripts);
     d.is_spam = ph_access_is_junk(delivery, d.user);
-    d.is_tagged = d.is_spam && tags_spam(delivery, d.user);
+    PH_TRY(d.is_spam ? ph_spam_is_tagged(delivery, d.user, &d.is_tagged) : PH_OK);
     if (!has_scripts && !d.is_spam && !input->is_redirected &&
         subaddress_folder(delivery, d.user, input).len == 0) {
         return PH_OK;

@@ -121,6 +121,11 @@ bool ph_redirect_runs_scripts(struct ph_delivery *delivery, const struct ph_siev
 int ph_redirect_enqueue(struct ph_delivery *delivery, const struct ph_delivery_target *target,
                         const struct ph_redirect *redirect, bool is_utf8) PH_MUST_USE;
 
+/* ---- spam.c ---- */
+
+/* Decides whether spam for USER goes to INBOX with a tag, instead of Junk. Errors are the store's, in the delivery's error. */
+int ph_spam_is_tagged(struct ph_delivery *delivery, struct ph_bytes user, bool *out_is_tagged) PH_MUST_USE;
+
 /* ---- filter.c ---- */
 
 struct ph_active_script;
