@@ -50,6 +50,7 @@ sources = files(
   'sqlite/key_row.c',
   'sqlite/last_activity.c',
   'sqlite/listing_writes.c',
+  'sqlite/log_damage.c',
   'sqlite/log_file.c',
   'sqlite/mapped_read.c',
   'sqlite/open.c',
@@ -93,7 +94,7 @@ unit_tests = files(
   'sqlite/wipe_test.c',
   'trusted_date_test.c',
 )
-fuzzers = files('cassandra/fuzz_cell.c', 'cassandra/fuzz_profile_text.c', 'sqlite/fuzz_page_layout.c')
+fuzzers = files('cassandra/fuzz_cell.c', 'cassandra/fuzz_profile_text.c', 'sqlite/fuzz_log_damage.c', 'sqlite/fuzz_page_layout.c')
 contract_tests = files('db_contract_test.c', 'encrypted_values_contract_test.c')
 test_support = files('sqlite/fault_vfs.c', 'test_engine.c', 'test_store.c')
 if with_cassandra

@@ -17,6 +17,7 @@ from support.problems import assert_cleared, assert_reported
 from conftest import SETTINGS, USER, Store
 
 MIB = 1 << 20
+LOG_HEADER, LOG_FRAME = 32, 24 + 2048
 
 
 def message(number, body=b"text\r\n"):
@@ -39,11 +40,11 @@ def kinds(store, *options):
     return [(one["kind"], one["state"]) for one in findings(store, *options)]
 
 
-def saved(store, pattern="*"):
+def saved(store, pattern="*", parent="lost"):
     if IS_ENCRYPTED:
-        paths = sorted(store.data_dir.glob(f"lost/*/{pattern}.encrypted"))
+        paths = sorted(store.data_dir.glob(f"{parent}/*/{pattern}.encrypted"))
         return [store.cli("message", "decrypt", stdin=path.read_bytes()).stdout for path in paths]
-    return [path.read_bytes() for path in sorted(store.data_dir.glob(f"lost/*/{pattern}"))]
+    return [path.read_bytes() for path in sorted(store.data_dir.glob(f"{parent}/*/{pattern}"))]
 
 
 def subjects(messages):
@@ -85,6 +86,50 @@ def test_the_loss_of_only_the_last_commit_before_a_crash_is_reported(filled):
     filled.start()
     assert_reported(filled, "commits-lost")
     assert subjects(saved(filled)) == [3]
+
+
+def lose_power(store, numbers):
+    """Delivers and kills, and drops what was not synced. Returns the log, and where each delivery begins in it."""
+    log = store.data_dir / "posthouse.db-wal"
+    starts = []
+    store.start()
+    for number in numbers:
+        starts.append(max(log.stat().st_size, LOG_HEADER))
+        store.deliver(message(number), USER)
+    end = log.stat().st_size
+    store.kill9()
+    forget_witness(store)
+    shutil.rmtree(store.data_dir / "history")
+    return bytearray(log.read_bytes()[:end]), starts
+
+
+@pytest.mark.asan
+@pytest.mark.parametrize(("place", "lost"), [("page", [4]), ("salt", [4]), ("checksum", [4]), ("earlier", [3, 4]), ("header", [3, 4])])
+def test_a_damaged_log_is_reported_after_a_power_failure(filled, place, lost):
+    log, (first, last) = lose_power(filled, [3, 4])
+    if place == "earlier":
+        log[first + 100 : first + 700] = b"\xaa" * 600
+    else:
+        log[{"page": last + 1000, "salt": last + 9, "checksum": last + 17, "header": 17}[place]] ^= 1
+    (filled.data_dir / "posthouse.db-wal").write_bytes(log)
+    assert_reported(filled.start(), "commits-lost")
+    assert subjects(saved(filled)) == lost
+    filled.kill9()
+    shutil.rmtree(filled.data_dir / "lost")
+    assert_healthy(filled)
+
+
+@pytest.mark.parametrize("tear", ["unwritten", "cut", "sector"])
+def test_a_log_that_a_crash_explains_is_no_loss_but_the_mail_is_kept(filled, tear):
+    log, (_, last) = lose_power(filled, [3, 4])
+    sector = (last + LOG_FRAME) // 512 * 512 - 512
+    torn = {"unwritten": log[:last], "cut": log[:-100], "sector": log[:sector] + bytes(1024) + log[sector + 1024 :]}[tear]
+    (filled.data_dir / "posthouse.db-wal").write_bytes(torn)
+    assert [event["records"] for event in filled.start().events("content-unconfirmed")] == ["1"]
+    assert subjects(saved(filled, parent="unconfirmed")) == [4]
+    assert_healthy(filled)
+    filled.cli("erase")
+    assert not (filled.data_dir / "unconfirmed").exists()
 
 
 @pytest.mark.parametrize("is_saved", [False, True])

@@ -164,7 +164,8 @@ static int open_segments(struct ph_layers *layers, struct ph_error *err)
         .log = layers->log,
         .data_directory = layers->config->root->data_dir,
         .find_last_stored = find_last_stored,
-        .is_older = ph_store_record_is_ahead(layers->overruled, layers->db),
+        .is_older =
+            ph_sqlite_has_lost_commit(layers->db) || ph_store_record_is_ahead(layers->overruled, layers->db),
         .is_final = layers->config->is_side_store,
         .log_disk_holders = ph_disk_holders_log,
     };

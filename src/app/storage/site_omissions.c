@@ -15,7 +15,7 @@
 static const char usual_names[] =
     ". .. posthouse.db posthouse.db-wal posthouse.db-shm segments history segment-mark spool reserve admin.sock lock "
     "server.lock text-index.db-wal text-index.db-shm lost+found site.json site.json.new primary-files "
-    "restored-site issued-numbers running problems.json database-damaged";
+    "restored-site issued-numbers running problems.json database-damaged unconfirmed";
 
 static const struct {
     const char *name;

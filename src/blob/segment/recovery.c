@@ -350,8 +350,8 @@ static int save_lost_commits(struct recovery *r, struct ph_error *err)
     size_t count = 0;
     for (size_t i = 0; i < r->tail_count; i++) {
         if (r->tails[i].file != NULL) {
-            ends[count++] =
-                (struct ph_segment_end){r->tails[i].row.number, r->tails[i].row.size, &r->tails[i].end};
+            ends[count++] = (struct ph_segment_end){r->tails[i].row.number, r->tails[i].row.size,
+                                                    r->tails[i].row.verified, &r->tails[i].end};
         }
     }
     return ph_segment_rollback_recover(r->store, &r->list, ends, count, err);

@@ -189,9 +189,9 @@ static int save_all(const struct inquiry *q, struct ph_error *err)
     int result = PH_OK;
     for (size_t i = 0; i < q->end_count && result == PH_OK; i++) {
         struct ph_segment_unnamed unnamed;
-        result = ph_segment_unnamed_scan(base, q->ends[i].number, *q->ends[i].end, true, &unnamed, err);
+        result = ph_segment_unnamed_scan(base, q->ends[i].number, q->ends[i].verified, true, &unnamed, err);
         if (result == PH_OK && unnamed.records > 0) {
-            *q->ends[i].end = unnamed.end;
+            *q->ends[i].end = unnamed.end > *q->ends[i].end ? unnamed.end : *q->ends[i].end;
             log_loss(q->store, q->ends[i].number,
                      "its newest records are saved under lost/; run `posthouse check`");
         }
@@ -211,6 +211,24 @@ static int save_all(const struct inquiry *q, struct ph_error *err)
         }
     }
     return result;
+}
+
+/* ---- Without evidence ---- */
+
+/* A failure does not stop the open, because the disk may be full, and a crash is the usual cause of these records. */
+static void keep_unconfirmed(struct ph_segment_store *store, const struct ph_segment_end *end)
+{
+    struct ph_segment_unnamed unnamed;
+    struct ph_error err = {0};
+    const int result = ph_segment_unnamed_keep(&store->base, end->number, end->verified, &unnamed, &err);
+    if (unnamed.records > 0) {
+        struct ph_log_line line;
+        ph_log_begin(&line, store->options.log, PH_LOG_INFO, "content-unconfirmed");
+        ph_log_u64(&line, "segment", end->number);
+        ph_log_u64(&line, "records", unnamed.records);
+        ph_log_str(&line, "consequence", result == PH_OK ? "they are saved under unconfirmed/" : err.text);
+        ph_log_end(&line);
+    }
 }
 
 int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_segment_list *list,
@@ -238,6 +256,9 @@ int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_
         /* First, because saving the records ends the evidence. */
         result = ph_db_skip_numbers(store->db, 0, err);
         result = result == PH_OK ? save_all(&q, err) : result;
+    }
+    for (size_t i = 0; result == PH_OK && !is_rolled_back && !store->options.is_final && i < count; i++) {
+        keep_unconfirmed(store, &ends[i]);
     }
     ph_segment_unnamed_doubt(&store->base);
     return result;

@@ -11,7 +11,11 @@
  *  - The history. It names a message as stored that has no row and is newer than a record beyond the segment's recorded size. The
  *    commit of that message would have recorded a size that covers the record. This needs no witness, so it also covers stores of earlier
  *    versions. The history is written only after a commit, and a backup copies it before the database.
- *  - The option is_older. The witness and the history cover only mail and can lag, so both can miss a loss that the caller knows of.
+ *  - The option is_older. The witness and the history cover only mail and can lag, so both can miss a loss that the caller knows of,
+ *    for example from damage to the write-ahead log.
+ *
+ * A power failure can take the first two, and a log that was cut off looks like an interrupted commit. So without evidence the records
+ * are saved too, but as unconfirmed, and nothing else changes.
  */
 #ifndef PH_BLOB_SEGMENT_ROLLBACK_H
 #define PH_BLOB_SEGMENT_ROLLBACK_H
@@ -24,10 +28,12 @@ struct ph_segment_store;
 struct ph_segment_end {
     uint32_t number;
     uint64_t size; /* as its row records it */
+    uint64_t
+        verified; /* the same; deliveries commit in any order, so a lost record may be anywhere after it */
     uint64_t *end;
 };
 
-/* Runs while the store opens, before anything is truncated. After a rollback it skips numbers (db/restored.h), saves the records after each of ENDS
+/* Runs while the store opens, before anything is truncated. After a rollback it skips numbers (db/restored.h), saves the unnamed records of each of ENDS
  * (blob/segment/unnamed.h), advances the end past them, and flags the segment files that are newer than all of LIST. */
 int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_segment_list *list,
                                 const struct ph_segment_end *ends, size_t count,

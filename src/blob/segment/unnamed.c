@@ -18,23 +18,25 @@
 #include "blob/segment/store-private.h"
 #include "db/evidence.h"
 
+static const char LOST[] = "lost";
+
 struct search {
     struct ph_segment_store *store;
     struct ph_segment_file *file;
-    bool is_saving;
+    const char *parent; /* of the directories to save in; NULL: nothing is saved */
     struct ph_segment_unnamed *found;
 };
 
 /* ---- The directories ---- */
 
-/* Formats the path of NAME in the directory for segment NUMBER. With number 0, formats the path of the parent directory. */
-static const char *path_of(const struct ph_segment_store *store, uint32_t number, const char *name,
-                           char out[PATH_MAX])
+/* Formats the path of NAME in the directory for segment NUMBER. With number 0, formats the path of PARENT. */
+static const char *path_of(const struct ph_segment_store *store, const char *parent, uint32_t number,
+                           const char *name, char out[PATH_MAX])
 {
     if (number == 0) {
-        snprintf(out, PATH_MAX, "%s/lost", store->options.data_directory);
+        snprintf(out, PATH_MAX, "%s/%s", store->options.data_directory, parent);
     } else {
-        snprintf(out, PATH_MAX, "%s/lost/%08u/%s", store->options.data_directory, number, name);
+        snprintf(out, PATH_MAX, "%s/%s/%08u/%s", store->options.data_directory, parent, number, name);
     }
     return out;
 }
@@ -43,21 +45,22 @@ static int fail_saving(const char *path, struct ph_error *err)
 {
     int errnum = errno;
     return ph_fail_errno(err, ph_error_class_of_errno(errnum), errnum,
-                         "the database has lost commits, and their mail cannot be saved to %.120s", path);
+                         "mail that the database lacks cannot be saved to %.120s", path);
 }
 
-static int make_directories(const struct ph_segment_store *store, uint32_t number, struct ph_error *err)
+static int make_directories(const struct ph_segment_store *store, const char *parent, uint32_t number,
+                            struct ph_error *err)
 {
     char path[PATH_MAX];
-    bool is_made = (mkdir(path_of(store, 0, "", path), 0700) == 0 || errno == EEXIST) &&
-                   (mkdir(path_of(store, number, "", path), 0700) == 0 || errno == EEXIST);
+    bool is_made = (mkdir(path_of(store, parent, 0, "", path), 0700) == 0 || errno == EEXIST) &&
+                   (mkdir(path_of(store, parent, number, "", path), 0700) == 0 || errno == EEXIST);
     return is_made ? PH_OK : fail_saving(path, err);
 }
 
-static int sync_saved(const struct ph_segment_store *store, struct ph_error *err)
+static int sync_saved(const struct ph_segment_store *store, const char *parent, struct ph_error *err)
 {
     char path[PATH_MAX];
-    int fd = open(path_of(store, 0, "", path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open(path_of(store, parent, 0, "", path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = fd >= 0 && syncfs(fd) == 0 ? PH_OK : fail_saving(path, err);
     if (fd >= 0) {
         close(fd);
@@ -67,8 +70,8 @@ static int sync_saved(const struct ph_segment_store *store, struct ph_error *err
 
 int ph_segment_unnamed_flag(struct ph_blob_store *store, uint32_t number, struct ph_error *err)
 {
-    PH_TRY(make_directories((struct ph_segment_store *)store, number, err));
-    return sync_saved((struct ph_segment_store *)store, err);
+    PH_TRY(make_directories((struct ph_segment_store *)store, LOST, number, err));
+    return sync_saved((struct ph_segment_store *)store, LOST, err);
 }
 
 static int is_visible(const struct dirent *entry)
@@ -87,7 +90,7 @@ int ph_segment_unnamed_list(struct ph_blob_store *base, uint32_t **out_numbers, 
     if (store->options.data_directory == NULL) {
         return PH_OK;
     }
-    int count = scandir(path_of(store, 0, "", path), &entries, is_visible, alphasort);
+    int count = scandir(path_of(store, LOST, 0, "", path), &entries, is_visible, alphasort);
     if (count < 0) {
         return errno == ENOENT ? PH_OK
                                : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot list %.180s", path);
@@ -123,8 +126,8 @@ uint64_t ph_segment_unnamed_saved(struct ph_blob_store *store, uint32_t number)
 {
     char path[PATH_MAX];
     struct dirent **entries = NULL;
-    int count =
-        scandir(path_of((struct ph_segment_store *)store, number, "", path), &entries, is_visible, NULL);
+    int count = scandir(path_of((struct ph_segment_store *)store, LOST, number, "", path), &entries,
+                        is_visible, NULL);
     for (int i = 0; i < count; i++) {
         free(entries[i]);
     }
@@ -201,8 +204,8 @@ static int save(struct search *s, const struct ph_record *record, const struct p
     ph_uuid_format(&record->id, id);
     snprintf(name, sizeof name, "%010llu-%s.%s%s", (unsigned long long)place->offset, id, extension,
              record->is_encrypted ? ".encrypted" : "");
-    PH_TRY(s->found->records == 1 ? make_directories(s->store, place->segment, err) : PH_OK);
-    return write_file(s, record, place, path_of(s->store, place->segment, name, path), err);
+    PH_TRY(s->found->records == 1 ? make_directories(s->store, s->parent, place->segment, err) : PH_OK);
+    return write_file(s, record, place, path_of(s->store, s->parent, place->segment, name, path), err);
 }
 
 static int visit(const struct ph_record *record, const struct ph_blob_place *place, void *ctx,
@@ -227,14 +230,13 @@ static int visit(const struct ph_record *record, const struct ph_blob_place *pla
         found->shortest == 0 || place->length < found->shortest ? place->length : found->shortest;
     found->end = place->offset + place->length;
     found->newest_us = written_us > found->newest_us ? written_us : found->newest_us;
-    return s->is_saving ? save(s, record, place, err) : PH_OK;
+    return s->parent != NULL ? save(s, record, place, err) : PH_OK;
 }
 
-int ph_segment_unnamed_scan(struct ph_blob_store *store, uint32_t number, uint64_t from, bool is_saving,
-                            struct ph_segment_unnamed *out_unnamed, struct ph_error *err)
+static int scan(struct ph_blob_store *store, uint32_t number, uint64_t from, const char *parent,
+                struct ph_segment_unnamed *out_unnamed, struct ph_error *err)
 {
-    struct search s = {
-        .store = (struct ph_segment_store *)store, .is_saving = is_saving, .found = out_unnamed};
+    struct search s = {.store = (struct ph_segment_store *)store, .parent = parent, .found = out_unnamed};
     *out_unnamed = (struct ph_segment_unnamed){0};
     int result = ph_segment_hold(s.store->files, number, &s.file, err);
     if (result != PH_OK) {
@@ -242,5 +244,18 @@ int ph_segment_unnamed_scan(struct ph_blob_store *store, uint32_t number, uint64
     }
     result = ph_segment_scan(s.file, from, visit, &s, err);
     ph_segment_release(s.store->files, &s.file);
-    return result == PH_OK && is_saving && out_unnamed->records > 0 ? sync_saved(s.store, err) : result;
+    return result == PH_OK && parent != NULL && out_unnamed->records > 0 ? sync_saved(s.store, parent, err)
+                                                                         : result;
+}
+
+int ph_segment_unnamed_scan(struct ph_blob_store *store, uint32_t number, uint64_t from, bool is_saving,
+                            struct ph_segment_unnamed *out_unnamed, struct ph_error *err)
+{
+    return scan(store, number, from, is_saving ? LOST : NULL, out_unnamed, err);
+}
+
+int ph_segment_unnamed_keep(struct ph_blob_store *store, uint32_t number, uint64_t from,
+                            struct ph_segment_unnamed *out_unnamed, struct ph_error *err)
+{
+    return scan(store, number, from, "unconfirmed", out_unnamed, err);
 }

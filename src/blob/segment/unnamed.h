@@ -7,6 +7,8 @@
  * whole message, .header and .body for a message in two parts. The directory is the lasting report of the loss. Only the
  * administrator removes it. An encrypted record is saved as it is stored, with the further suffix .encrypted, so saving needs no key.
  *
+ * Without evidence of a loss, the newest unnamed records are saved in the same way in DATA_DIRECTORY/unconfirmed/, which reports nothing.
+ *
  * Threads: any. Every call blocks on the disk.
  */
 #ifndef PH_BLOB_SEGMENT_UNNAMED_H
@@ -25,6 +27,10 @@ struct ph_segment_unnamed {
 
 /* Counts the unnamed records of segment NUMBER from offset FROM. With IS_SAVING it also saves them, durably. A missing file has none. */
 int ph_segment_unnamed_scan(struct ph_blob_store *store, uint32_t number, uint64_t from, bool is_saving,
+                            struct ph_segment_unnamed *out_unnamed, struct ph_error *err) PH_MUST_USE;
+
+/* The same, but saves them in unconfirmed/. */
+int ph_segment_unnamed_keep(struct ph_blob_store *store, uint32_t number, uint64_t from,
                             struct ph_segment_unnamed *out_unnamed, struct ph_error *err) PH_MUST_USE;
 
 /* Creates the directory for segment NUMBER, durably, without saving records. */

@@ -266,6 +266,7 @@ struct ph_sqlite {
     int lock_fd;
     bool is_encrypted;
     bool is_refused;
+    bool has_lost_commit; /* by the write-ahead log, as it was before the open */
     struct ph_sqlite_damage damage;
     struct ph_sqlite_readers readers;
     struct ph_sqlite_writer writer;

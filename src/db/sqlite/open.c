@@ -15,6 +15,7 @@
 #include "db/sqlite/damage.h"
 #include "db/sqlite/engine.h"
 #include "db/sqlite/guard_vfs.h"
+#include "db/sqlite/log_damage.h"
 #include "db/sqlite/overwrite_watch.h"
 #include "db/sqlite/page_cache.h"
 
@@ -162,6 +163,23 @@ static int open_writer(struct ph_sqlite *engine, const struct ph_sqlite_options 
 void ph_sqlite_refuse(struct ph_db *db)
 {
     ((struct ph_sqlite *)db)->is_refused = true;
+}
+
+static bool is_log_damaged(const char *directory)
+{
+    PH_LOCAL_HEAP char *path = path_in(directory, "posthouse.db-wal");
+    FILE *log = fopen(path, "re");
+    if (log == NULL) {
+        return false;
+    }
+    const bool is_damaged = ph_log_has_lost_commit(log);
+    (void)fclose(log);
+    return is_damaged;
+}
+
+bool ph_sqlite_has_lost_commit(const struct ph_db *db)
+{
+    return ((const struct ph_sqlite *)db)->has_lost_commit;
 }
 
 static void close_engine(struct ph_db *db)
@@ -322,6 +340,7 @@ int ph_sqlite_open(const struct ph_sqlite_options *options, struct ph_db **out_d
     engine->db.evidence = ph_evidence_new(options->log, NULL);
     engine->path = path_in(options->directory, "posthouse.db");
     engine->lock_fd = lock_fd;
+    engine->has_lost_commit = is_log_damaged(options->directory);
     engine->writer.db = &engine->db;
     engine->writer.checkpointer = &engine->checkpointer;
     engine->writer.log = options->log;

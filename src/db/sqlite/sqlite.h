@@ -54,4 +54,8 @@ int ph_sqlite_key_row(const char *directory, struct ph_db_key_row *out_row, stru
 /* Makes closing DB skip the checkpoint, because its write-ahead log may belong to another state of the database. */
 void ph_sqlite_refuse(struct ph_db *db);
 
+/* Reports whether damage to the write-ahead log cost DB a commit when it was opened (db/sqlite/log_damage.h). The caller must then
+ * call ph_db_skip_numbers. */
+bool ph_sqlite_has_lost_commit(const struct ph_db *db);
+
 #endif

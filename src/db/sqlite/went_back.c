@@ -262,6 +262,10 @@ int ph_sqlite_skip_numbers(struct ph_db *db, uint64_t age_s, struct ph_error *er
     int result = ph_sqlite_connect(&store, path, PH_SQLITE_WRITER, err);
     if (result == PH_OK) {
         result = skip_numbers(&store, directory, age_s, err);
+        if (result == PH_OK && engine->has_lost_commit) {
+            /* The rest of the dropped frames would be taken for a further loss after the next crash. */
+            result = ph_sqlite_exec(&store, "PRAGMA wal_checkpoint(TRUNCATE)", err);
+        }
         ph_sqlite_disconnect(&store);
     }
     free(directory);

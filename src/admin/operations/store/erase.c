@@ -178,8 +178,9 @@ static bool has_entries(const char *path)
     return count > DOT_ENTRIES;
 }
 
-/* These files may be the only copy of some mail, so they are removed only on request. */
-static int erase_directory(struct ph_erasure *erasure, const char *name, const char *contents)
+/* NEEDS_FORCE: the files may be the only copy of some mail, so they are removed only on request. */
+static int erase_directory(struct ph_erasure *erasure, const char *name, const char *contents,
+                           bool needs_force)
 {
     struct ph_operation *op = erasure->op;
     const char *path = ph_arena_printf(&op->arena, "%s/%s", op->admin->data_dir, name);
@@ -192,7 +193,7 @@ static int erase_directory(struct ph_erasure *erasure, const char *name, const c
                                  "%s has %s, which may be under a legal hold: review them and move them away",
                                  path, contents);
     }
-    if (!erasure->is_forced) {
+    if (needs_force && !erasure->is_forced) {
         return ph_erasure_report(erasure, PH_ERASE_LEFT,
                                  "%s has %s: move them away, or remove them with --force", path, contents);
     }
@@ -316,8 +317,9 @@ static int erase_all(struct ph_erasure *erasure)
     int result = ph_account_learn_changes(admin, op->err);
     erasure->has_holds = ph_holds_of(admin->accounts, PH_BYTES(""), &op->arena) != NULL;
     PH_TRY(result);
-    PH_TRY(erase_directory(erasure, "lost", "mail that was saved after lost commits"));
-    PH_TRY(erase_directory(erasure, "transfer", "account exports"));
+    PH_TRY(erase_directory(erasure, "lost", "mail that was saved after lost commits", true));
+    PH_TRY(erase_directory(erasure, "unconfirmed", "mail that was being stored at a crash", false));
+    PH_TRY(erase_directory(erasure, "transfer", "account exports", true));
     PH_TRY(report_other_stores(erasure));
     PH_TRY(ph_erasure_report_queue(erasure));
     PH_TRY(erase_uploads(erasure));
