@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A domain of a customer has the state "@domain<TAB>#name", so that both directions have an index. Commands on two servers can leave
- * a domain with two such states. It then counts as a lone domain, and neither customer has access to it.
+ * a domain with two such states. It then counts as a lone domain that is isolated, and neither customer has access to it.
  */
 #include "account/customers.h"
 
@@ -56,6 +56,24 @@ struct ph_bytes ph_customer_name(struct ph_accounts *accounts, struct ph_bytes d
 {
     const struct ph_bytes key = ph_customer_of(accounts, domain, arena);
     return ph_bytes_eq(key, domain) ? PH_BYTES("") : ph_bytes_from(key, 1);
+}
+
+static void note_customer(struct ph_bytes name, struct ph_bytes value, void *has_customer)
+{
+    (void)name;
+    *(bool *)has_customer |= !ph_bytes_eq(value, PH_BYTES(PH_CUSTOMER_IMPLIED));
+}
+
+bool ph_domain_has_customer(struct ph_accounts *accounts, struct ph_bytes domain)
+{
+    bool has_customer = false;
+    if (ph_account_state_is_used(accounts->states, PH_DOMAIN_CUSTOMER)) {
+        PH_LOCAL_ARENA(arena);
+        ph_account_state_each(accounts->states, PH_DOMAIN_CUSTOMER,
+                              domain.len == 0 ? domain : prefixed('@', domain, &arena), note_customer,
+                              &has_customer);
+    }
+    return has_customer;
 }
 
 bool ph_domains_have_same_customer(struct ph_accounts *accounts, struct ph_bytes domain,
@@ -153,17 +171,17 @@ struct ph_bytes ph_customer_other_domain(struct ph_accounts *accounts, struct ph
 
 /* ---- Changing ---- */
 
-static int store(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes key, bool is_set,
+static int store(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes key, const char *value,
                  struct ph_arena *arena, struct ph_error *err)
 {
     const char *name =
         ph_arena_printf(arena, "@%s\t%s", ph_arena_strdup(arena, domain), ph_arena_strdup(arena, key));
-    return ph_account_state_set(accounts->states, PH_DOMAIN_CUSTOMER, ph_bytes_str(name),
-                                is_set ? PH_BYTES("1") : PH_BYTES(""), err);
+    return ph_account_state_set(accounts->states, PH_DOMAIN_CUSTOMER, ph_bytes_str(name), ph_bytes_str(value),
+                                err);
 }
 
-int ph_customer_set(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes name,
-                    struct ph_error *err)
+static int set(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes name, const char *value,
+               struct ph_error *err)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
@@ -171,13 +189,25 @@ int ph_customer_set(struct ph_accounts *accounts, struct ph_bytes domain, struct
     const struct ph_bytes key = prefixed('#', name, &arena);
     ph_account_state_each(accounts->states, PH_DOMAIN_CUSTOMER, prefixed('@', domain, &arena), add_key,
                           &keys);
-    int result = name.len == 0 ? PH_OK : store(accounts, domain, key, true, &arena, err);
+    int result = name.len == 0 ? PH_OK : store(accounts, domain, key, value, &arena, err);
     for (size_t i = 0; result == PH_OK && i < keys.list.count; i++) {
         if (!ph_bytes_eq(keys.list.items[i], key)) {
-            result = store(accounts, domain, keys.list.items[i], false, &arena, err);
+            result = store(accounts, domain, keys.list.items[i], "", &arena, err);
         }
     }
     ph_array_fini(&keys.list);
     ph_arena_fini(&arena);
     return result;
+}
+
+int ph_customer_set(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes name,
+                    struct ph_error *err)
+{
+    return set(accounts, domain, name, "1", err);
+}
+
+int ph_customer_imply(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes name,
+                      struct ph_error *err)
+{
+    return set(accounts, domain, name, PH_CUSTOMER_IMPLIED, err);
 }

@@ -75,6 +75,7 @@ bool ph_domain_setting_is_used(struct ph_accounts *accounts, enum ph_domain_sett
     uint64_t uses = atomic_load(&accounts->domain_setting_uses);
     if (uses >> PH_DOMAIN_SETTING_COUNT != mark) {
         uses = mark << PH_DOMAIN_SETTING_COUNT;
+        uses |= ph_domain_has_customer(accounts, PH_BYTES("")) ? 1U << PH_DOMAIN_ISOLATION : 0U;
         ph_account_state_each(accounts->states, PH_RULE_SETTING, PH_BYTES(""), note_use, &uses);
         atomic_store(&accounts->domain_setting_uses, uses);
     }
@@ -134,11 +135,24 @@ int ph_domain_settings_copy(struct ph_accounts *accounts, struct ph_bytes from, 
 
 /* ---- Isolation ---- */
 
-bool ph_domain_is_isolated(struct ph_accounts *accounts, struct ph_bytes domain)
+bool ph_domain_is_set_isolated(struct ph_accounts *accounts, struct ph_bytes domain)
 {
     const uint64_t own = ph_domain_setting_get(accounts, domain, PH_DOMAIN_ISOLATION);
     return (own != PH_DOMAIN_UNSET ? own
                                    : ph_domain_setting_get(accounts, PH_BYTES(""), PH_DOMAIN_ISOLATION)) == 1;
+}
+
+bool ph_domain_is_isolated(struct ph_accounts *accounts, struct ph_bytes domain)
+{
+    return (domain.len > 0 && ph_domain_has_customer(accounts, domain)) ||
+           ph_domain_is_set_isolated(accounts, domain);
+}
+
+const char *ph_domain_isolation_text(struct ph_accounts *accounts, struct ph_bytes domain)
+{
+    const uint64_t own = ph_domain_setting_get(accounts, domain, PH_DOMAIN_ISOLATION);
+    const bool has_customer = domain.len > 0 && ph_domain_has_customer(accounts, domain);
+    return own == 1 ? "on" : own == PH_DOMAIN_UNSET || has_customer ? "default" : "off";
 }
 
 /* A user without a domain has an address in every domain. */

@@ -24,6 +24,10 @@ enum ph_domain_setting {
 
 #define PH_DOMAIN_UNSET UINT64_MAX
 
+/* Why isolation cannot be turned off. */
+#define PH_CUSTOMERS_ARE_ISOLATED \
+    "a customer's domains are always isolated: give domains that belong together the same customer, or none"
+
 /* Returns what follows the last "@" of NAME. It is empty for a user of James who has no domain. */
 struct ph_bytes ph_domain_of(struct ph_bytes name);
 
@@ -36,14 +40,19 @@ int ph_domain_setting_set(struct ph_accounts *accounts, struct ph_bytes domain,
 /* Gives TO, and no other domain, the settings of FROM. */
 int ph_domain_settings_copy(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
                             struct ph_error *err) PH_MUST_USE;
-/* Reports whether any domain, or the site, has SETTING. For isolation, whether it is on anywhere. */
+/* Reports whether any domain, or the site, has SETTING. For isolation, whether any domain can be isolated. */
 bool ph_domain_setting_is_used(struct ph_accounts *accounts, enum ph_domain_setting setting);
 /* Reports whether KEY, of a PH_RULE_SETTING, is one of these settings. */
 bool ph_domain_setting_is_key(struct ph_bytes key);
 /* Returns a number that changes whenever a setting or a customer may have changed. */
 uint64_t ph_domain_settings_mark(struct ph_accounts *accounts);
 
+/* A domain that has a customer is always isolated. For the others, their setting decides, or else the site's. */
 bool ph_domain_is_isolated(struct ph_accounts *accounts, struct ph_bytes domain);
+/* Reports what those two settings say. */
+bool ph_domain_is_set_isolated(struct ph_accounts *accounts, struct ph_bytes domain);
+/* Returns the setting of DOMAIN, or the site's if that is empty: "on", "off" or "default". It is never "off" for a customer's domain. */
+const char *ph_domain_isolation_text(struct ph_accounts *accounts, struct ph_bytes domain);
 /* Reports whether two names are in domains of different customers, of which at least one is isolated. */
 bool ph_domains_are_apart(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes other);
 /* The same, and OTHER is in a local domain: its mail leaves the customer of NAME, but not the site. May block on the store. */

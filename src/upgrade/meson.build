@@ -33,3 +33,4 @@ sources += files(
 contract_tests += files('mail_contract_test.c')
 
 # Customers.
+sources += files('customers.c')

@@ -8,6 +8,7 @@ import sqlite3
 import pytest
 
 from support import domain_rename
+from support.damage import change
 from support.delegation import client
 from support.domain_rename import NEW, OLD, fields, run_all
 from support.hosting import OUTSIDE, customer, others, sized
@@ -55,6 +56,56 @@ def test_the_domains_of_a_customer_are_isolated_together(site):
     site.run("domain", "set", "a.example", "--isolation", "on")
     give(site, "none", "a2.example")
     assert others(site.server, amy) == [] and site.json("domain", "show", "a2.example")["isolated"]
+
+
+def test_a_customer_cannot_be_without_isolation(site):
+    [ann], [bob] = customer(site, "a.example", "ann"), customer(site, "b.example", "bob")
+    site.run("domain", "set", "a.example", "--isolation", "off")
+    give(site, "one", "a.example")
+    assert site.json("domain", "show", "a.example").items() >= {"isolated": True, "isolation": "default"}.items()
+    for words in (["a.example"], ["b.example", "--customer", "two"]):
+        assert "always isolated" in site.refusal("domain", "set", *words, "--isolation", "off")
+    assert site.json("domain", "show", "b.example")["customer"] is None
+
+    file = site.backups / "site.yaml"
+    file.write_text(site.run("dump"))
+    assert "isolation" not in file.read_text() and not site.json("apply", file)["changed"]
+    grant = f"rules: {{send-as: [{{address: {ann}, user: {bob}}}]}}"
+    for text, reason in (("domains: {c.example: {customer: two, isolation: off}}", "always isolated"),
+                         (f"domains: {{a.example: {{}}, b.example: {{}}, c.example: {{}}}}\n{grant}", "are isolated")):
+        file.write_text(text)
+        assert reason in site.refusal("apply", file)
+    assert "c.example" not in site.run("domain", "list")
+    give(site, "two", "b.example", DOMAIN)
+    assert "always isolated" in site.refusal("domain", "set", "all", "--isolation", "off")
+
+
+def test_a_rename_isolates_no_domain_of_an_office(site):
+    [ann], [bob] = customer(site, OLD, "ann"), customer(site, "b.example", "bob")
+    site.run("mailbox", "grant", ann, "INBOX", bob, "lr")
+    site.run("domain", "rename", OLD, NEW)
+    assert others(site.server, bob) == [f"ann@{NEW}"] and "customer" not in site.run("dump")
+    give(site, NEW, OLD)
+    assert others(site.server, bob) == [] and site.json("domain", "show", NEW)["isolated"]
+
+
+def test_the_upgrade_lists_what_isolation_ends_and_spares_a_renamed_domain(site):
+    [ann], [bob], [cy] = customer(site, "a.example", "ann"), customer(site, "b.example", "bob"), customer(site, OLD, "cy")
+    run_all(site, f"""
+        mailbox grant {ann} INBOX anyone lr
+        mailbox grant {cy} INBOX {bob} lr
+        send-as grant {ann} {bob}
+        domain set a.example --customer one
+        domain rename {OLD} {NEW}
+        domain set {NEW} --customer {NEW}
+    """)
+    site.server.stop()
+    change(site.server, "INSERT INTO settings (name, value) VALUES ('upgrade', '4 bound')")
+    lines = site.run("schema", "upgrade").splitlines()
+    ended = [line for line in lines if "no longer applies across" in line]
+    assert len(ended) == 2 and all(ann in line for line in ended), lines
+    site.server.start()
+    assert others(site.server, bob) == [f"cy@{NEW}"]
 
 
 def test_a_customer_has_one_user_limit_and_one_total_quota(site):

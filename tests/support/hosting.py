@@ -78,6 +78,22 @@ def check_shares_end_at_an_isolated_domain(site):
     assert site.json("policy", "list") == []
 
 
+def check_customers_are_isolated_without_a_setting(site):
+    [ann], [bob] = customer(site, "bank.apart.example", "ann"), customer(site, "acme.apart.example", "bob")
+    site.run("mailbox", "grant", ann, "INBOX", "anyone", "lr")
+    until(lambda: others(site.twin, bob) == [ann])
+    site.run("domain", "set", "bank.apart.example", "--customer", "apart-bank")
+    until(lambda: others(site.twin, bob) == [])
+    site.run("domain", "set", "acme.apart.example", "--customer", "apart-acme")
+    assert "are isolated" in site.refusal("mailbox", "grant", ann, "INBOX", bob, "lr")
+    site.run("policy", "set", "bank.apart.example", "outside-forwarding", "deny")
+    site.put_script(ann, f'redirect "{bob}";')
+    assert site.receive(ann, "private") == 250
+    assert (site.inbox(ann), site.inbox(bob)) == (["private"], [])
+    for domain in ("bank.apart.example", "acme.apart.example"):
+        site.run("domain", "remove", domain, "--with-users", "--yes")
+
+
 def identities(site, user):
     with Jmap(site.server.address("jmap", "none"), user, PASSWORD) as jmap:
         return sorted(one["email"] for one in jmap.call("Identity/get")["list"])
@@ -322,7 +338,8 @@ def check_a_full_domain_needs_attention(site):
     assert "domain_messages" not in quota(ann)
 
 
-CHECKS = [check_shares_end_at_an_isolated_domain, check_nobody_sends_as_an_isolated_domain, check_the_user_limit,
+CHECKS = [check_customers_are_isolated_without_a_setting,
+          check_shares_end_at_an_isolated_domain, check_nobody_sends_as_an_isolated_domain, check_the_user_limit,
           check_a_catch_all_gives_no_address_of_another_domain, check_the_long_user_list,
           check_the_total_quota, check_suspension, check_removal_and_return,
           check_a_removal_names_the_mappings_of_other_domains, check_a_full_domain_needs_attention]

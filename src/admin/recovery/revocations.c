@@ -525,9 +525,11 @@ static int set_customer(const struct comparison *c, const struct ph_domain_move 
             const struct ph_bytes name = ph_bytes_from(ph_bytes_str(item->place[1]), 1);
             const char *old =
                 ph_arena_printf(c->arena, "@%s\t%s", ph_arena_strdup(c->arena, move->from), item->place[1]);
-            PH_TRY(ph_customer_set(job->admin->accounts, move->to, name, job->err));
+            int (*set)(struct ph_accounts *, struct ph_bytes, struct ph_bytes, struct ph_error *) =
+                ph_bytes_eq(item->value, PH_BYTES(PH_CUSTOMER_IMPLIED)) ? ph_customer_imply : ph_customer_set;
+            PH_TRY(set(job->admin->accounts, move->to, name, job->err));
             return has(c, c->latest, PH_DOMAIN_CUSTOMER, old)
-                       ? ph_customer_set(job->admin->accounts, move->from, name, job->err)
+                       ? set(job->admin->accounts, move->from, name, job->err)
                        : PH_OK;
         }
     }

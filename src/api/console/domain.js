@@ -43,7 +43,7 @@ function state(context, details) {
     ["Isolation", details.isolated ? "On: no shares, send-as or listings cross into other domains." : "Off: users can share with other domains."],
   ]), actions(
     action(context, "domain set", "Change isolation", {
-      verb: "Save",
+      verb: "Save", text: "A domain that was given to a customer is always isolated.",
       fields: [["isolation", "Isolation", { options: ISOLATION, value: details.isolation }]],
       run: (values) => ask("PUT", path("domains", name, "settings"), values),
     }),

@@ -83,13 +83,30 @@ int ph_op_list_administrators(struct ph_operation *op, struct ph_bytes domain, s
 
 /* ---- Joining and leaving ---- */
 
-int ph_op_customer_join(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes name)
+/* Ends the implied state of the customer NAME. */
+static int confirm(struct ph_operation *op, struct ph_bytes name)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    for (struct ph_bytes rest = ph_customer_members(accounts, name, &op->arena); rest.len > 0;) {
+        const struct ph_bytes member = ph_bytes_next_word(&rest);
+        PH_TRY(ph_domain_has_customer(accounts, member) ? PH_OK
+                                                        : ph_customer_set(accounts, member, name, op->err));
+    }
+    return PH_OK;
+}
+
+int ph_op_customer_join(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes name,
+                        bool is_implied)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes members = ph_customer_members(accounts, name, &op->arena);
     if (members.len != 0) {
         PH_TRY(ph_domain_settings_copy(accounts, ph_bytes_next_word(&members), domain, op->err));
     }
+    if (is_implied) {
+        return ph_customer_imply(accounts, domain, name, op->err);
+    }
+    PH_TRY(confirm(op, name));
     return ph_customer_set(accounts, domain, name, op->err);
 }
 
@@ -263,10 +280,12 @@ static int apply(const struct change *c)
     PH_TRY(c->is_leaving ? ph_customer_set(op->admin->accounts, c->domain, PH_BYTES(""), op->err) : PH_OK);
     PH_TRY(find_revoked(c));
     if (c->is_leaving && c->partner.len > 0) {
+        /* For as long as it has no customer. Joining replaces the setting. */
+        PH_TRY(ph_domain_setting_set(op->admin->accounts, c->domain, PH_DOMAIN_ISOLATION, 1, op->err));
         ph_account_await_servers(op->admin,
                                  ph_real_us(op->admin->clock)); /* no server may still have the old roles */
     }
-    return ph_op_customer_join(op, c->domain, c->name);
+    return ph_op_customer_join(op, c->domain, c->name, false);
 }
 
 static void report(const struct change *c)
@@ -319,8 +338,11 @@ int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain)
     }
     result = result == PH_OK ? ph_domain_check_not_moving(accounts, domain, op->err) : result;
     const struct ph_bytes present = ph_customer_name(accounts, domain, &op->arena);
-    if (result != PH_OK || (present.len > 0 && ph_bytes_eq(present, c.name))) {
+    if (result != PH_OK) {
         return result;
+    }
+    if (present.len > 0 && ph_bytes_eq(present, c.name)) {
+        return ph_op_flag(op, "dry-run") ? PH_OK : confirm(op, present);
     }
     struct ph_bytes members = ph_customer_members(accounts, c.name, &op->arena);
     c.partner = ph_bytes_next_word(&members);

@@ -16,7 +16,8 @@ int ph_op_customer_check_name(struct ph_operation *op, struct ph_bytes domain,
 /* Applies the argument "customer" of `domain set`. */
 int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain) PH_MUST_USE;
 /* Gives the lone DOMAIN to the customer NAME, and the customer's isolation and limits to DOMAIN. */
-int ph_op_customer_join(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes name) PH_MUST_USE;
+int ph_op_customer_join(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes name,
+                        bool is_implied) PH_MUST_USE;
 /* For a removal: makes DOMAIN a lone domain that no administrator or token with limited domains covers. */
 int ph_op_customer_leave(struct ph_operation *op, struct ph_bytes domain) PH_MUST_USE;
 

@@ -9,6 +9,7 @@
 #include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "mailbox/counts/counts.h"
 
@@ -101,14 +102,12 @@ static void describe_customer(struct ph_operation *op, struct ph_bytes domain, c
 static void describe(struct ph_operation *op, struct ph_bytes domain, const json_t *sums, json_t *out)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    const uint64_t own = ph_domain_setting_get(accounts, domain, PH_DOMAIN_ISOLATION);
-    const char *isolation = own == 1 ? "on" : "off";
     json_object_update_new(
         out,
         json_pack("{s:o, s:b, s:b, s:s, s:I, s:o, s:I, s:o, s:I, s:o}", "domain", ph_op_string(domain),
                   "suspended", ph_domain_is_suspended(accounts, domain), "isolated",
                   ph_domain_is_isolated(accounts, domain), "isolation",
-                  own == PH_DOMAIN_UNSET ? "default" : isolation, "users", total_of(sums, domain, "users"),
+                  ph_domain_isolation_text(accounts, domain), "users", total_of(sums, domain, "users"),
                   "user_limit", limit_of(op, domain, PH_DOMAIN_USER_LIMIT), "messages",
                   total_of(sums, domain, "messages"), "messages_limit",
                   limit_of(op, domain, PH_DOMAIN_MESSAGES_LIMIT), "bytes", total_of(sums, domain, "bytes"),
@@ -210,6 +209,31 @@ static bool is_given(const struct ph_operation *op, unsigned setting)
     return json_object_get(op->request->arguments, settings[setting].member) != NULL;
 }
 
+struct lone_search {
+    struct ph_accounts *accounts;
+    bool is_found;
+};
+
+static int note_lone(struct ph_bytes domain, void *ctx)
+{
+    struct lone_search *search = ctx;
+    search->is_found = search->is_found || !ph_domain_has_customer(search->accounts, domain);
+    return PH_OK;
+}
+
+/* Refuses `--isolation off` unless DOMAIN, or for the site any domain, will be without a customer. */
+static int check_may_end_isolation(struct ph_operation *op, struct ph_bytes domain)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    const char *next = ph_json_text(op->request->arguments, "customer");
+    struct lone_search search = {accounts, next != NULL ? strcmp(next, "none") == 0
+                                                        : !ph_domain_has_customer(accounts, domain)};
+    PH_TRY(domain.len == 0 && !search.is_found ? ph_domain_list(accounts, note_lone, &search, op->err)
+                                               : PH_OK);
+    return search.is_found ? PH_OK
+                           : ph_fail(op->err, PH_ECONFLICT, "isolation: %s", PH_CUSTOMERS_ARE_ISOLATED);
+}
+
 int ph_op_domain_set(struct ph_operation *op)
 {
     uint64_t values[PH_DOMAIN_SETTING_COUNT] = {0};
@@ -235,6 +259,9 @@ int ph_op_domain_set(struct ph_operation *op)
         return ph_fail(op->err, PH_EINVALID, "a dry run is possible only for a change of the customer alone");
     }
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(is_given(op, PH_DOMAIN_ISOLATION) && values[PH_DOMAIN_ISOLATION] == 0
+               ? check_may_end_isolation(op, domain)
+               : PH_OK);
     PH_TRY(has_customer ? ph_op_customer_set(op, domain) : PH_OK);
     for (unsigned i = 0; i < PH_DOMAIN_SETTING_COUNT; i++) {
         if (is_given(op, i)) {

@@ -230,11 +230,12 @@ static int rename_users(struct renaming *r)
 static int rename_domain(struct renaming *r, struct ph_bytes customer)
 {
     struct ph_operation *op = r->op;
-    PH_TRY(ph_customer_set(r->accounts, r->move.from, customer, op->err));
+    const bool is_implied = !ph_domain_has_customer(r->accounts, r->move.from);
+    PH_TRY(is_implied ? ph_customer_imply(r->accounts, r->move.from, customer, op->err) : PH_OK);
     PH_TRY(ph_domain_move_begin(&r->move));
     /* For an existing domain, this adds a missing DKIM key. */
     int result = run(r, "domain add", json_pack("{s:o}", "domain", ph_op_string(r->move.to)));
-    result = result == PH_OK ? ph_op_customer_join(op, r->move.to, customer) : result;
+    result = result == PH_OK ? ph_op_customer_join(op, r->move.to, customer, is_implied) : result;
     result = result == PH_OK ? ph_domain_move_prepare(&r->move) : result;
     result = result == PH_OK ? rename_users(r) : result;
     result = result == PH_OK ? ph_domain_move_finish(&r->move, NULL) : result;

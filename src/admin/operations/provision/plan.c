@@ -239,6 +239,7 @@ int ph_op_apply_plan(struct ph_operation *op)
                                 &plan.addresses,
                                 &plan.new_shared,
                                 &plan.implied,
+                                &plan.customers,
                                 &plan.leavers,
                                 &plan.empty_groups,
                                 &plan.skipped,

@@ -177,6 +177,28 @@ static void add_setting_step(const struct section *section, const struct owner *
     (void)ph_provision_step(section->plan, phase, node, operation, arguments);
 }
 
+/* Returns "" for none, and for an implied one. */
+static const char *planned_customer(struct ph_provision_plan *plan, struct ph_bytes domain)
+{
+    struct ph_operation *op = plan->op;
+    const char *name = ph_json_text(plan->customers, ph_arena_strdup(&op->arena, domain));
+    return name != NULL ? name
+           : ph_domain_has_customer(op->admin->accounts, domain)
+               ? ph_arena_strdup(&op->arena, ph_customer_name(op->admin->accounts, domain, &op->arena))
+               : "";
+}
+
+int ph_provision_check_together(struct ph_provision_plan *plan, const char *name, const char *other)
+{
+    const struct ph_bytes first = ph_domain_of(ph_bytes_str(name));
+    const struct ph_bytes second = ph_domain_of(ph_bytes_str(other));
+    return first.len == 0 || second.len == 0 ||
+                   strcmp(planned_customer(plan, first), planned_customer(plan, second)) == 0
+               ? PH_OK
+               : ph_fail(plan->op->err, PH_EDENIED,
+                         "the domains of %.100s and %.100s are isolated from each other", name, other);
+}
+
 static void plan_setting(const struct section *section, struct owner *owner,
                          const struct ph_provision_setting *setting)
 {
@@ -198,9 +220,15 @@ static void plan_setting(const struct section *section, struct owner *owner,
     }
     if (strcmp(setting->key, "customer") == 0 && strcmp(text, stored) != 0) {
         owner->customer = strcmp(text, setting->unset) == 0 ? NULL : text;
+        json_object_set_new(plan->customers, owner->name, ph_json_cstring(owner->customer));
+        plan->isolates |= owner->customer != NULL;
         owner->joins =
             owner->customer != NULL &&
             ph_customer_members(plan->op->admin->accounts, ph_bytes_str(text), &plan->op->arena).len > 0;
+    }
+    if (section->scope == PH_QUOTA_DOMAIN && setting->source == PH_DOMAIN_ISOLATION &&
+        strcmp(text, "off") == 0 && planned_customer(plan, ph_bytes_str(owner->name))[0] != '\0') {
+        ph_provision_error(plan, node, "isolation: %s", PH_CUSTOMERS_ARE_ISOLATED);
     }
     if (strcmp(setting->key, "oidc_subject") == 0 && strcmp(text, stored) != 0 &&
         ph_provision_skips_grant(plan,
@@ -454,6 +482,7 @@ static int check_grantee(struct ph_provision_plan *plan, const char *mailbox, co
     if (ph_set_has(plan->emptied, name)) {
         return ph_fail(op->err, PH_ENOTFOUND, "--prune would remove %.160s", name);
     }
+    PH_TRY(ph_provision_check_together(plan, mailbox, name));
     return ph_set_has(plan->addresses, name) || ph_provision_has_user(plan, name)
                ? PH_OK
                : ph_rule_check_group(&job, ph_bytes_str(name));

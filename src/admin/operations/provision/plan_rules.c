@@ -175,12 +175,16 @@ static int check_new(const struct rules *rules, const struct ph_rule_name *names
             PH_TRY(check_name(rules, &rules->type->fields[part], &names[part]));
         }
     }
+    if (rules->type->kind != PH_RULE_SEND_AS && rules->type->kind != PH_RULE_DEPUTY) {
+        return PH_OK;
+    }
+    const struct ph_bytes subject = names[PH_RULE_SUBJECT].text;
+    const struct ph_bytes key = names[PH_RULE_KEY].text;
     /* A step for a domain may change its isolation or its customer. */
-    return (rules->type->kind == PH_RULE_SEND_AS || rules->type->kind == PH_RULE_DEPUTY) &&
-                   json_array_size(rules->plan->steps[PH_PHASE_DOMAINS]) == 0
-               ? ph_domains_check_together(accounts, names[PH_RULE_SUBJECT].text, names[PH_RULE_KEY].text,
-                                           rules->job.err)
-               : PH_OK;
+    return json_array_size(rules->plan->steps[PH_PHASE_DOMAINS]) == 0
+               ? ph_domains_check_together(accounts, subject, key, rules->job.err)
+               : ph_provision_check_together(rules->plan, ph_arena_strdup(rules->job.arena, subject),
+                                             ph_arena_strdup(rules->job.arena, key));
 }
 
 static bool read_rule(const struct rules *rules, const json_t *node, struct ph_rule_name *out_names,

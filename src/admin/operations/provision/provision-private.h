@@ -31,6 +31,8 @@ struct ph_provision_settings ph_provision_settings_of(struct ph_operation *op, e
 /* Reads the canonical text of SETTING for NAME, who exists. */
 int ph_provision_setting_read(struct ph_operation *op, enum ph_quota_scope scope, const char *name,
                               const struct ph_provision_setting *setting, const char **out_text) PH_MUST_USE;
+/* Returns the customer of DOMAIN as a file has it. That leaves out an implied one, if applying it would isolate the domain. */
+struct ph_bytes ph_provision_stored_customer(struct ph_operation *op, struct ph_bytes domain);
 /* Reads who gave USER the SETTING, which has the canonical TEXT. */
 int ph_provision_setting_author(struct ph_operation *op, const char *user,
                                 const struct ph_provision_setting *setting, const char *text,
@@ -120,11 +122,12 @@ struct ph_provision_plan {
 
     /* What the file has, each name with its line: */
     bool has_site;
-    bool isolates; /* a step turns isolation on */
+    bool isolates; /* a step turns isolation on, or sets a customer */
     json_t *domains;
     json_t *users;
     json_t *addresses; /* aliases and groups with a target */
 
+    json_t *customers;    /* by domain, those that steps set; "" for none */
     json_t *leavers;      /* the set of users with "closed" */
     json_t *new_shared;   /* the set of shared mailboxes that steps create */
     json_t *implied;      /* the set of "MAILBOX\tGRANTEE": the send-as grants of shared mailboxes */
@@ -140,6 +143,9 @@ void ph_provision_warn(struct ph_provision_plan *plan, const json_t *node, const
     PH_PRINTF(3, 4);
 /* Reports whether RESULT is PH_OK. Otherwise the operation's error becomes one of NODE about WHAT, or a failure of the store. */
 bool ph_provision_check(struct ph_provision_plan *plan, const json_t *node, const char *what, int result);
+/* Returns PH_EDENIED if their customers keep two addresses apart, once the steps for domains have run. */
+int ph_provision_check_together(struct ph_provision_plan *plan, const char *name,
+                                const char *other) PH_MUST_USE;
 /* Takes the reference to ARGUMENTS, and returns the step. */
 json_t *ph_provision_step(struct ph_provision_plan *plan, enum ph_provision_phase phase, const json_t *node,
                           const char *operation, json_t *arguments);

@@ -49,7 +49,8 @@ bool ph_provision_skips_domain(struct ph_provision_plan *plan, const json_t *nod
         return has_changed_hands && skip_name(plan, node, domain, "was removed", "domain add");
     }
     const struct ph_bytes present = ph_customer_name(op->admin->accounts, ph_bytes_str(domain), &op->arena);
-    if (has_changed_hands && customer == NULL && present.len > 0) {
+    if (has_changed_hands && customer == NULL &&
+        ph_provision_stored_customer(op, ph_bytes_str(domain)).len > 0) {
         ph_provision_warn(
             plan, node,
             "%s has changed hands, so its lines are skipped: if they are meant for its present customer, add \"customer: %s\"",

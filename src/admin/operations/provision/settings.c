@@ -138,6 +138,13 @@ static int read_record(struct ph_operation *op, const char *user, const struct p
     return result;
 }
 
+struct ph_bytes ph_provision_stored_customer(struct ph_operation *op, struct ph_bytes domain)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    return ph_domain_is_isolated(accounts, domain) ? ph_customer_name(accounts, domain, &op->arena)
+                                                   : PH_BYTES("");
+}
+
 static const char *read_domain(struct ph_operation *op, struct ph_bytes domain,
                                const struct ph_provision_setting *setting)
 {
@@ -146,17 +153,14 @@ static const char *read_domain(struct ph_operation *op, struct ph_bytes domain,
         return ph_domain_is_suspended(accounts, domain) ? "yes" : "no";
     }
     if (is(setting, "customer")) {
-        const struct ph_bytes name = ph_customer_name(accounts, domain, &op->arena);
+        const struct ph_bytes name = ph_provision_stored_customer(op, domain);
         return name.len == 0 ? setting->unset : ph_arena_strdup(&op->arena, name);
     }
+    if (setting->source == PH_DOMAIN_ISOLATION) {
+        return ph_domain_isolation_text(accounts, domain);
+    }
     const uint64_t value = ph_domain_setting_get(accounts, domain, (enum ph_domain_setting)setting->source);
-    if (value == PH_DOMAIN_UNSET) {
-        return setting->unset;
-    }
-    if (setting->type == PH_OP_TEXT) {
-        return value == 1 ? "on" : "off";
-    }
-    return amount_text(op, setting, value);
+    return value == PH_DOMAIN_UNSET ? setting->unset : amount_text(op, setting, value);
 }
 
 int ph_provision_setting_read(struct ph_operation *op, enum ph_quota_scope scope, const char *name,

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Up to 0.4.0, a customer's domains were isolated only by a setting, and `domain rename` gave its two domains an ordinary customer. */
+#include "account/customers.h"
+
+#include "account/domain_settings.h"
+#include "account/domain_tenure.h"
+#include "admin/recovery/access_items.h"
+#include "auth/grant.h"
+#include "base/local.h"
+#include "upgrade/upgrade.h"
+
+struct domains {
+    struct ph_accounts *accounts;
+    struct ph_arena *arena;
+    PH_ARRAY(struct ph_bytes) list;
+};
+
+static void domains_fini(struct domains *domains)
+{
+    ph_array_fini(&domains->list);
+}
+
+static int add_domain(struct ph_bytes domain, void *ctx)
+{
+    struct domains *domains = ctx;
+    ph_array_push(&domains->list, ph_arena_bytes(domains->arena, domain));
+    return PH_OK;
+}
+
+/* ---- The customers of renames ---- */
+
+/* A rename named the customer after the new domain, with "-2" or so if that name was taken. */
+static bool is_named_after(struct ph_bytes name, struct ph_bytes domain)
+{
+    const struct ph_bytes rest = ph_bytes_from(name, domain.len);
+    uint64_t number = 0;
+    return ph_bytes_starts(name, domain) &&
+           (rest.len == 0 || (rest.ptr[0] == '-' && ph_bytes_to_u64(ph_bytes_from(rest, 1), &number)));
+}
+
+/* Reports whether a rename has named the customer NAME, and renames have brought all of its domains. */
+static bool is_of_renames(struct ph_bytes name, struct ph_bytes members,
+                          const struct ph_domain_rename *renames)
+{
+    bool is_named = false;
+    while (members.len > 0) {
+        const struct ph_bytes domain = ph_bytes_next_word(&members);
+        bool is_renamed = false;
+        for (const struct ph_domain_rename *one = renames; one != NULL; one = one->next) {
+            is_named = is_named || is_named_after(name, one->to);
+            is_renamed = is_renamed || ph_bytes_eq(domain, one->from) || ph_bytes_eq(domain, one->to);
+        }
+        if (!is_renamed) {
+            return false;
+        }
+    }
+    return is_named;
+}
+
+int ph_upgrade_implied_customers(const struct ph_upgrade *upgrade, struct ph_error *err)
+{
+    struct ph_accounts *accounts = upgrade->admin->accounts;
+    PH_LOCAL_ARENA(arena);
+    PH_LOCAL(domains_fini) struct domains domains = {accounts, &arena};
+    const struct ph_domain_rename *renames = ph_domain_renames(ph_accounts_states(accounts), &arena);
+    PH_TRY(renames == NULL ? PH_OK : ph_domain_list(accounts, add_domain, &domains, err));
+    for (size_t i = 0; i < domains.list.count; i++) {
+        const struct ph_bytes domain = domains.list.items[i];
+        const struct ph_bytes name = ph_customer_name(accounts, domain, &arena);
+        if (name.len > 0 && ph_domain_has_customer(accounts, domain) &&
+            is_of_renames(name, ph_customer_members(accounts, name, &arena), renames)) {
+            PH_TRY(ph_customer_imply(accounts, domain, name, err));
+            ph_upgrade_say(
+                upgrade->report,
+                "%s got its customer from a rename, which does not isolate it; `domain set --customer` does",
+                ph_arena_strdup(&arena, domain));
+        }
+    }
+    return PH_OK;
+}
+
+/* ---- What isolation ends ---- */
+
+static void items_fini(struct ph_access_items *items)
+{
+    ph_array_fini(&items->list);
+}
+
+static bool is_newly_apart(struct ph_accounts *accounts, struct ph_bytes one, struct ph_bytes other)
+{
+    return (ph_domain_has_customer(accounts, one) || ph_domain_has_customer(accounts, other)) &&
+           !ph_domain_is_set_isolated(accounts, one) && !ph_domain_is_set_isolated(accounts, other) &&
+           !ph_domains_have_same_customer(accounts, one, other);
+}
+
+static bool is_cut(const struct domains *domains, const struct ph_access_item *item)
+{
+    const int kind = item->kind->id;
+    if (item->of == NULL || item->party == NULL || item->effect == PH_RESTRICTS ||
+        (kind != PH_RECORD_SHARES && kind != PH_RULE_SEND_AS && kind != PH_RULE_DEPUTY &&
+         kind != PH_RECORD_ALIASES)) {
+        return false;
+    }
+    const struct ph_bytes from = ph_grant_domain_of(ph_bytes_str(item->of));
+    const struct ph_bytes to = ph_grant_domain_of(ph_bytes_str(item->party));
+    const bool is_for_anyone = kind == PH_RECORD_SHARES && strcmp(item->party, "anyone") == 0;
+    for (size_t i = 0; i < domains->list.count; i++) {
+        const struct ph_bytes other = domains->list.items[i];
+        if ((is_for_anyone || ph_bytes_eq(other, to)) && is_newly_apart(domains->accounts, from, other)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Changes nothing, so the links work again if their domains are given to one customer. */
+int ph_upgrade_isolated_links(const struct ph_upgrade *upgrade, struct ph_error *err)
+{
+    struct ph_accounts *accounts = upgrade->admin->accounts;
+    PH_LOCAL_ARENA(arena);
+    PH_LOCAL(domains_fini) struct domains domains = {accounts, &arena};
+    bool has_any = false;
+    PH_TRY(ph_domain_list(accounts, add_domain, &domains, err));
+    for (size_t i = 0; i < domains.list.count; i++) {
+        if (ph_domain_has_customer(accounts, domains.list.items[i]) &&
+            !ph_domain_is_set_isolated(accounts, domains.list.items[i])) {
+            has_any = true;
+            ph_upgrade_say(upgrade->report, "%s is now isolated, because it has a customer",
+                           ph_arena_strdup(&arena, domains.list.items[i]));
+        }
+    }
+    PH_LOCAL(items_fini) struct ph_access_items items = {0};
+    PH_TRY(has_any ? ph_access_items_read(&(struct ph_access_job){upgrade->admin, &arena, err}, NULL, &items)
+                   : PH_OK);
+    const char *last = ""; /* each right of a share is an item */
+    for (size_t i = 0; i < items.list.count; i++) {
+        const struct ph_access_item *item = &items.list.items[i];
+        if (is_cut(&domains, item)) {
+            const char *text =
+                item->kind->id == PH_RECORD_ALIASES
+                    ? ph_arena_printf(&arena, "the alias %s still delivers, but gives no right to send as it",
+                                      item->name)
+                    : ph_arena_printf(&arena, "the %s %s no longer applies across customers",
+                                      ph_access_of(item->kind)->noun, item->name);
+            if (strcmp(text, last) != 0) {
+                ph_upgrade_say(upgrade->report, "%s", text);
+            }
+            last = text;
+        }
+    }
+    return PH_OK;
+}
