@@ -6,12 +6,12 @@ src/upgrade/values_contract_test.c has the details of the first, and cli/test_oi
 import contextlib
 import json
 import re
-import signal
 
 import pytest
 import stores
 from support import problems
-from support.damage import change, rows
+from support.damage import database, rows
+from support.posthouse import Server
 
 
 @contextlib.contextmanager
@@ -48,12 +48,15 @@ def test_queued_mail_gets_its_origin(tmp_path):
 
 @pytest.mark.unencrypted
 def test_a_problem_with_its_time_in_seconds_survives():
-    with contextlib.closing(stores.make_server({})) as server:
-        server.start().stop(signal.SIGKILL)
+    with contextlib.closing(Server()) as server:
+        server.start().kill9()
         problems.await_problems(server.start(), "unclean-end", "", True)
         server.stop()
-        change(server, "UPDATE annotation SET value = json_remove(value, '$.problems[0].code', '$.problems[0].last_us') "
-                       "WHERE key = '/server/local' AND value ->> '$.problems[0].kind' = 'unclean-end'")
+        with database(server) as connection:
+            row = json.loads(connection.execute("SELECT value FROM annotation WHERE key = '/server/local'").fetchone()[0])
+            [item] = (one for one in row["problems"] if one["kind"] == "unclean-end")
+            del item["code"], item["last_us"]
+            connection.execute("UPDATE annotation SET value = ? WHERE key = '/server/local'", [json.dumps(row)])
         rows(server, "PRAGMA user_version = 10")
         server.cli("schema", "upgrade")
         problems.await_problems(server.start(), "unclean-end", "", True)
