@@ -7,6 +7,21 @@ from support.posthouse import ROOT
 
 # reason: names, in the form of names.txt
 REMOVED = {
+    "There is one behaviour, so no key selects an old one.": [
+        "key .: compatibility_level",
+        "key auth: cache_until_changed",
+        "key cluster: add_users_unclaimed",
+        "key jmap: upload_status",
+        "key milters[]: quarantine_holds",
+        "key sandbox: front_process",
+        "key smtp: known_may_idle known_newline_repair",
+        "key store: check_identity",
+        "key tls: client_cbc_suites",
+    ],
+    "`schema upgrade` does everything while no server runs, so no server sees the schema change.": [
+        "command schema finalize: --help",
+        "event: background-deletion-allowed schema-finalized schema-table-added",
+    ],
 }
 
 
@@ -16,7 +31,7 @@ def test_the_names_in_the_manual_of_a_release_still_exist():
     with Site({}) as server:
         missing = released - interface.of_binary(server, ROOT)
     removed = interface.parse_names("\n".join(line for lines in REMOVED.values() for line in lines))
-    assert interface.format_names(missing) == interface.format_names(removed)
+    assert (sorted(missing - removed), sorted(removed - missing)) == ([], [])
 
 
 def test_log_events_are_found_only_where_they_are_logged(tmp_path):

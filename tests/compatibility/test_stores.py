@@ -36,7 +36,7 @@ from support.identity_provider import MockProvider
 from support.imap import Client
 from support.process import until
 from support.releases import RELEASES, release_binary
-from upgrading import assert_refused, changed_parts, check_upgrade, read_site, read_sqlite, upgrade
+from upgrading import assert_refused, assert_same_site, check_upgrade, read_site, read_sqlite, upgrade
 
 PATHS = [f"{release}/{path}" for release in stores.release_names() for path in stores.recorded_paths(release)]
 BACKUPS = [path for path in PATHS if path.endswith("/backup")]
@@ -124,7 +124,7 @@ def keyspace_at(request, kind):
 def old_site(store, recorded, recording, keyspace_at, settings):
     """A stopped server on a copy of a recorded store, or without a store for a backup. For records that expire, its clock is set back."""
     if store.endswith("/backup"):
-        server = stores.Site(stores.merged(stores.store_settings(recorded), settings))
+        server = stores.Site(stores.merged({"mailboxes": {"defaults": []}}, stores.store_settings(recorded), settings))
     else:
         server = stores.server_on_copy(recorded, keyspace_at, settings)
     with contextlib.closing(server):
@@ -353,7 +353,7 @@ def test_each_released_sqlite_schema_is_recorded_and_no_command_changes_it(store
         before = read_site(server)
         for command in ("user list", "check --repair", "schema check", "domain add example.net", f"deliver {ALICE}"):
             assert_refused(server, *command.split())
-        assert changed_parts(before, read_site(server)) == []
+        assert_same_site(before, read_site(server))
 
 
 @for_stores([*SCHEMAS, "0.4.0/sqlite", "0.4.0/sqlite-encrypted"], extended="65c5c32/* 0.2.0/sqlite-encrypted 0.4.0/sqlite")
@@ -386,7 +386,7 @@ def test_a_release_refuses_the_upgraded_store(old_site, keyspace_at, release):
     for command in ("serve", "user list", "check --repair", "schema upgrade"):
         result = subprocess.run([release_binary(release), "--config", path, *command.split()], capture_output=True, timeout=300)
         assert result.returncode != 0 and (b"profile" if keyspace_at else b"schema version") in result.stderr, (command, result.stderr)
-    assert changed_parts(before, read_site(old_site, keyspace_at)) == []
+    assert_same_site(before, read_site(old_site, keyspace_at))
 
 
 @for_stores(["0.4.0/lwt-unfinalized"])

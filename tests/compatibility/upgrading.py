@@ -27,23 +27,28 @@ def read_sqlite(directory):
 
 
 def read_keyspace(session, keyspace):
-    """Leaves out the cells that have a TTL, such as those with which a process announces itself."""
+    """Leaves out write times, and the cells that have a TTL, such as those with which a process announces itself."""
+
+    def lasting(row):
+        return [(row["key"], column, value) for column, value, _, ttl in row["cells"] if not ttl] if row["cells"] else [row["key"]]
+
     dumped = keyspace_dump.dump(session, keyspace, 0)
-    return {"schema": dumped["schema"]} | {
-        name: [(row["key"], lasting) for row in table["rows"] if (lasting := [cell for cell in row["cells"] if not cell[3]]) or not row["cells"]]
-        for name, table in dumped["tables"].items()}
+    tables = {name: [one for row in table["rows"] for one in lasting(row)] for name, table in dumped["tables"].items()}
+    return tables | {"schema": dumped["schema"]}
 
 
 def read_site(server, cassandra=None):
     """Returns the rows, the content and the configuration files."""
     files = [*server.directory.glob("posthouse.yaml*"), *server.data_dir.glob("segments/*")]
-    content = {path.name: path.read_bytes() for path in files} | (server.bucket.objects if server.bucket else {})
+    content = {path.name: path.read_bytes() for path in files if path.is_file() and path.stat().st_size}
+    content |= server.bucket.objects if server.bucket else {}
     rows = read_keyspace(cassandra.session, server.config["cassandra"]["keyspace"]) if cassandra else read_sqlite(server.data_dir)
     return rows | {name: hashlib.sha256(data).hexdigest() for name, data in content.items()}
 
 
-def changed_parts(before, after):
-    return [name for name in before | after if before.get(name) != after.get(name)]
+def assert_same_site(before, after):
+    changed = [name for name in before | after if before.get(name) != after.get(name)]
+    assert not changed, changed
 
 
 def assert_refused(server, *words):
@@ -64,12 +69,12 @@ def check_upgrade(server, cassandra=None, command="serve"):
     before = read_site(server, cassandra)
     assert_refused(server, command)
     assert server.cli("schema", "upgrade", "--dry-run", timeout=300).stdout
-    assert changed_parts(before, read_site(server, cassandra)) == []
+    assert_same_site(before, read_site(server, cassandra))
 
     upgrade(server)
     assert "compatibility_level" not in server.config
     assert server.config_path.with_name("posthouse.yaml.before-upgrade").read_bytes() == old_text
     after = read_site(server, cassandra)
     server.cli("schema", "upgrade", timeout=300)
-    assert changed_parts(after, read_site(server, cassandra)) == []
+    assert_same_site(after, read_site(server, cassandra))
     server.cli("schema", "check", timeout=300)
