@@ -126,6 +126,7 @@ def test_bad_files_are_removed_and_block_nothing(make_local, sendmail):
     server = make_local(sendmail={"users": ["nobody"]})
     spool = spool_of(server)
     bad = [make_file(server, inner_name="0" * 48), make_file(server, name="notes"), make_file(server, envelope="from x\n"),
+           make_file(server, envelope=f"caller 0 0\nfrom \nname \nmail \nrcpt \nto {USER}\n"),
            make_file(server, envelope="from \nname \nmail \nrcpt \n" + f"to {USER}\n" * 60_000)]  # fmt: skip
     changes = (lambda path: path.chmod(0o666), lambda path: os.chown(path, -1, NOBODY.pw_gid), lambda path: os.link(path, f"{path}.link"))
     for change in changes:
@@ -153,7 +154,7 @@ def test_bad_files_are_removed_and_block_nothing(make_local, sendmail):
 
 @pytest.mark.asan
 def test_refused_mail_is_returned(make_local, sendmail):
-    server = make_local(limits={"message_bytes": 100_000, "recipients": 100})
+    server = make_local(limits={"message_bytes": 100_000, "known_recipients": 100})
     server.user_add(CAROL, PASSWORD)
 
     def returned(*words, to=USER, **options):
