@@ -7,8 +7,7 @@ import sqlite3
 
 import pytest
 
-from support import domain_rename
-from support.damage import change
+from support import damage, domain_rename
 from support.delegation import client
 from support.domain_rename import NEW, OLD, fields, run_all
 from support.hosting import OUTSIDE, customer, others, sized
@@ -100,7 +99,7 @@ def test_the_upgrade_lists_what_isolation_ends_and_spares_a_renamed_domain(site)
         domain set {NEW} --customer {NEW}
     """)
     site.server.stop()
-    change(site.server, "INSERT INTO settings (name, value) VALUES ('upgrade', '4 bound')")
+    damage.change(site.server, "INSERT INTO settings (name, value) VALUES ('upgrade', '4 bound')")
     lines = site.run("schema", "upgrade").splitlines()
     ended = [line for line in lines if "no longer applies across" in line]
     assert len(ended) == 2 and all(ann in line for line in ended), lines
