@@ -22,8 +22,9 @@ OTHER_ROUTES = [
 ]  # fmt: skip
 LISTS = {
     "milters": [{"address": "unix:/nonexistent/milter.sock"}],
-    "outbound": {"mode": "direct", "routes": [{"relay_host": "relay.example"}], "tls_policies": [{"domain": "example.net", "policy": "may"}]},
-}
+    "outbound": {"mode": "direct", "routes": [{"relay_host": "relay.example"}],
+                 "tls_policies": [{"domain": "example.net", "policy": "may"}]},
+}  # fmt: skip
 C_STRING = r'"(?:[^"\\]|\\.)*"'
 
 

@@ -612,7 +612,8 @@ def populate(server, present, is_finalized):
     """Adds the kinds that are not among those PRESENT to a running server. Returns what the checks need of all."""
     if not present:
         server.domain_add(DOMAIN)
-    missing = {name: kind(server) for name, kind in KINDS.items() if name not in present and (is_finalized or kind not in (Holds, DomainGroup))}
+    refused = () if is_finalized else (Holds, DomainGroup)
+    missing = {name: kind(server) for name, kind in KINDS.items() if name not in present and kind not in refused}
     return present | {name: kind.record() for name, kind in missing.items() if kind.can_be_recorded()}
 
 

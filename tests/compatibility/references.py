@@ -58,11 +58,12 @@ class FormerHolders(Kind):
                  f"alias add {alias} {person}", f"alias add {tagged} {person.replace('@', '+tag@')}",
                  f"alias add {group} {person} --type group", f"alias add {group} {boss} --type group", f"poster add {group} {person}",
                  f"alias add {boss} {person} --type forward", f"policy set {colleague} journal {person}",
-                 f"sender block pest@example.net --user {person}", f"quota set {person} --messages 77", f"retention set {person} never --yes",
-                 f"admin add {person} --role auditor")  # fmt: skip
+                 f"sender block pest@example.net --user {person}", f"quota set {person} --messages 77",
+                 f"retention set {person} never --yes", f"admin add {person} --role auditor")  # fmt: skip
         redirect(self, colleague, person)
         return {"app_password": self.run(f"app-password create {person} phone")["password"],
-                "token": self.run(f"token create {fate} --user {person} --days 0")["token"], "queued": queue_held(self, person)}  # fmt: skip
+                "token": self.run(f"token create {fate} --user {person} --days 0")["token"],
+                "queued": queue_held(self, person)}  # fmt: skip
 
     def record(self):
         recorded = {fate: self.add_person(fate) for fate in self.FATES}
@@ -148,7 +149,8 @@ class ChangedHands(Kind):
         assert [row["id"] for row in self.run(f"queue list --user {self.CLERK}")] == [recorded["queued"]]
 
     def check_later(self, recorded):
-        consoles = [Console(self.server, recorded["seller"]), Console(self.server).sign_in(self.SELLER), Console(self.server, recorded["buyer"])]
+        consoles = [Console(self.server, recorded["seller"]), Console(self.server).sign_in(self.SELLER),
+                    Console(self.server, recorded["buyer"])]  # fmt: skip
         assert [{row["username"] for row in console.call("GET", "/users")} for console in consoles] == [
             {self.SELLER}, {self.SELLER}, {self.BUYER, self.CLERK, self.NEWCOMER}]
         self.account(self.CLERK).assert_holds(message("before-the-sale"))
@@ -169,7 +171,8 @@ class RenamedDomain(Kind):
         self.add(self.OLD, self.FRIEND, self.FORWARDER)
         self.account(self.OLD).deliver(message("before-the-rename"))
         self.run(f"alias add info@before.example {self.OLD}", f"alias add all@before.example {self.OLD} --type group",
-                 f"alias add {self.FORWARDER} {self.OLD} --type forward", "sender block pest@example.net --domain before.example")  # fmt: skip
+                 f"alias add {self.FORWARDER} {self.OLD} --type forward",
+                 "sender block pest@example.net --domain before.example")  # fmt: skip
         redirect(self, self.FRIEND, self.OLD)
         uidls = self.account(self.OLD).uidl()
         self.run("domain rename before.example after.example --yes")

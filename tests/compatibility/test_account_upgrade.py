@@ -22,7 +22,8 @@ def recorded_server(release, store, directory):
 
 def test_every_unbound_value_is_bound(tmp_path):
     columns = [("annotation", "value", "key NOT LIKE '#%'"), ("messageIdTable", "envelope", "1"), ("imapUidTable", "preview", "1"),
-               ("outboundQueue", "record", "1"), ("outboundDkimKey", "private_key", "1"), ("auditLog", "record", "1"), ("secret", "value", "1")]
+               ("outboundQueue", "record", "1"), ("outboundDkimKey", "private_key", "1"), ("auditLog", "record", "1"),
+               ("secret", "value", "1")]  # fmt: skip
 
     def stored():
         return [{row[0] for row in rows(server, f"SELECT {column} FROM {table} WHERE {column} NOT NULL AND {condition}")}

@@ -239,8 +239,8 @@ def check_records_years_later(server, recorded, provider):
 
 
 @for_stores(STORES, unmarked="65c5c32/sqlite c0b48e1/sqlite 0.4.0/sqlite 0.4.0/lwt-free-s3",
-            extended="65c5c32/sqlite/* 65c5c32/deferred 65c5c32/lwt-james c0b48e1/sqlite* 0.2.0/sqlite-encrypted 0.3.0/sqlite "
-                     "0.4.0/sqlite/* 0.4.0/deferred-encrypted")  # fmt: skip
+            extended="65c5c32/sqlite/* 65c5c32/deferred 65c5c32/lwt-james c0b48e1/sqlite* 0.2.0/*-encrypted 0.3.0/sqlite "
+                     "0.4.0/sqlite-upgraded 0.4.0/deferred-encrypted 0.4.0/lwt-unfinalized")  # fmt: skip
 def test_a_released_store_is_complete_and_accepts_changes(request, upgraded, recorded, recording, kind, keyspace_at):
     expected = recording["snapshot"]
     if keyspace_at and "deletion" in recording:
@@ -273,7 +273,8 @@ def test_a_released_mirror_continues_its_copy_and_is_promoted(recorded, recordin
     """The recorded mirror lacks only Carol's mail, and the vault copies of a keyspace's unfinished deletion."""
     deleted = recording.get("deletion", [])
     with contextlib.ExitStack() as stack:
-        waiting = stores.merged(settings, features.settings(stack.enter_context(features.refusing_relay())), deletion.VAULT if deleted else {})
+        relay = stack.enter_context(features.refusing_relay())
+        waiting = stores.merged(settings, features.settings(relay), deletion.VAULT if deleted else {})
         primary = stack.enter_context(contextlib.closing(stores.server_on_copy(recorded, keyspace_at, waiting)))
         stores.set_clock(primary, recording["time"])  # its queued mail must not expire
         upgrade(primary).start()
@@ -381,7 +382,8 @@ def test_an_upgraded_site_continues_its_backups_and_gets_a_mirror(old_site, reco
 def test_a_release_refuses_the_upgraded_store(old_site, keyspace_at, release):
     """Every release opens these stores before the upgrade."""
     path = old_site.directory / "release.yaml"
-    path.write_text(json.dumps({name: old_site.config[name] for name in ("hostname", "data_dir", "store", "cassandra") if name in old_site.config}))
+    known = ("hostname", "data_dir", "store", "cassandra")
+    path.write_text(json.dumps({name: value for name, value in old_site.config.items() if name in known}))
     before = read_site(upgrade(old_site), keyspace_at)
     for command in ("serve", "user list", "check --repair", "schema upgrade"):
         result = subprocess.run([release_binary(release), "--config", path, *command.split()], capture_output=True, timeout=300)
