@@ -12,7 +12,6 @@ from support import customers, hosting, preload
 from support.cql_relay import CqlRelay, unknown_error
 from support.customers import ANN, BOB, OTHER
 from support.posthouse import Server
-from support.process import until
 from support.site import DOMAIN, PASSWORD, Site
 from support.store_migration import migrate, store
 

@@ -3,9 +3,7 @@
 
 import json
 
-import pytest
 from one_node import DOMAIN
-
 from support.logins import DENIED, OK, listeners, with_password
 from support.posthouse import Server
 

@@ -19,7 +19,8 @@ pytestmark = pytest.mark.founding
 
 @pytest.fixture(scope="module")
 def server(kept_keyspaces):
-    with kept_keyspaces.maker() as make, server_of(make(profile="deferred")) as running:
+    """Without the vault, which keeps a message that it cannot copy from being deleted."""
+    with kept_keyspaces.maker() as make, server_of(make(profile="deferred") | {"vault": {"days": 0}}) as running:
         running.domain_add(DOMAIN)
         yield running
 

@@ -84,6 +84,7 @@ static void write_config(unsigned number)
     fprintf(file, "hostname: %c." SIM_DOMAIN "\ndata_dir: %s\n", 'a' + number, server->directory);
     fprintf(file,
             "%ssandbox: {landlock: false, seccomp: 'off'}\n"
+            "limits: {connections: 1000}\n"
             "history: {days: 0}\n",
             sim_store_config());
     fprintf(file, "cassandra: {contact_points: [192.0.2.100], local_datacenter: dc%u, profile: %s}\n",
