@@ -258,6 +258,16 @@ static int convert_page(struct conversion *c, const struct ph_cql_result *page)
 
 /* ---- Slices ---- */
 
+/* Replaces *PAGE, which PAGING may borrow from. */
+static void read_next_page(struct conversion *c, const struct ph_cql_value *bounds, struct ph_bytes paging,
+                           struct ph_cql_result **page)
+{
+    send_request(c, c->select, bounds, paging);
+    struct ph_cql_result *next = await_answer(c);
+    free_result(page);
+    *page = next;
+}
+
 /* Converts the current slice. If it has too many tombstones for one read, it is narrowed, and *OUT_IS_NARROWED is set. */
 static int convert_slice(struct conversion *c, bool *out_is_narrowed)
 {
@@ -271,10 +281,7 @@ static int convert_slice(struct conversion *c, bool *out_is_narrowed)
     PH_LOCAL(free_result) struct ph_cql_result *page = NULL;
     struct ph_bytes paging = {0};
     do {
-        send_request(c, c->select, (const struct ph_cql_value *)bounds, paging);
-        struct ph_cql_result *next = await_answer(c);
-        free_result(&page);
-        page = next;
+        read_next_page(c, (const struct ph_cql_value *)bounds, paging, &page);
         *out_is_narrowed = ph_cql_result_status(page) == PH_CQL_TOMBSTONES && ph_slices_narrow(&c->slices);
         if (*out_is_narrowed) {
             return PH_OK;

@@ -96,6 +96,18 @@ static struct ph_bytes copy_cell(sqlite3_stmt *row, unsigned column, struct ph_a
     return ph_arena_bytes(arena, ph_bytes_of(bytes, (size_t)sqlite3_column_bytes(row, (int)column)));
 }
 
+static int keep_key(struct batch *batch, sqlite3_stmt *row)
+{
+    for (unsigned i = 0; i < batch->scan->key_count; i++) {
+        sqlite3_value_free(batch->last[i]);
+        batch->last[i] = sqlite3_value_dup(sqlite3_column_value(row, (int)i));
+        if (batch->last[i] == NULL) {
+            return ph_fail(batch->err, PH_EUNAVAILABLE, "out of memory");
+        }
+    }
+    return PH_OK;
+}
+
 /* Reads the whole row first, because an update can move it. A row that lacks an id is never read with its values. */
 static int convert_row(struct batch *batch, sqlite3_stmt *row)
 {
@@ -103,13 +115,7 @@ static int convert_row(struct batch *batch, sqlite3_stmt *row)
     struct ph_value keys[PH_ROW_KEYS_MAX] = {0};
     struct ph_bytes stored[PH_ENCRYPTED_PLACES_MAX] = {0};
     PH_LOCAL_ARENA(arena);
-    for (unsigned i = 0; i < scan->key_count; i++) {
-        sqlite3_value_free(batch->last[i]);
-        batch->last[i] = sqlite3_value_dup(sqlite3_column_value(row, (int)i));
-        if (batch->last[i] == NULL) {
-            return ph_fail(batch->err, PH_EUNAVAILABLE, "out of memory");
-        }
-    }
+    PH_TRY(keep_key(batch, row));
     for (unsigned i = 0; i < scan->bound_count; i++) {
         const struct ph_bytes key = copy_cell(row, scan->key_count + i, &arena);
         struct ph_uuid id;

@@ -12,7 +12,7 @@ from test_api import Api, token
 
 from support import holds, self_service, store_migration
 from support.backups import tree
-from support.damage import change, rows
+from support.damage import change
 from support.holds import ANN, BOB, CY, place, release, vault
 from support.mirror import pair
 from support.site import DOMAIN, Site
