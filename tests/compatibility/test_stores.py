@@ -367,7 +367,8 @@ def test_an_upgraded_site_continues_its_backups_and_gets_a_mirror(old_site, reco
     assert len(primary.json("backup", "--list", backup)) == before + 1
 
     token = primary.start().json("token", "create", "new-standby", "--scope", "mirror")["token"]
-    with contextlib.closing(stores.make_mirror(primary, token, stores.merged(stores.store_settings(recorded), settings))) as mirror:
+    same = stores.merged(stores.store_settings(recorded), settings, {"mailboxes": {"separator": primary.config["mailboxes"]["separator"]}})
+    with contextlib.closing(stores.make_mirror(primary, token, same)) as mirror:
         mirror.run("mirror")
         mirror.catch_up()
         primary.stop()
@@ -419,7 +420,8 @@ def test_the_recorded_wal_holds_mail_that_the_database_file_lacks(unpacked, rele
 @pytest.mark.parametrize("store", ["c0b48e1/sqlite/backup"])
 def test_a_backup_is_restored_into_a_keyspace(recorded, recording, cassandra):
     keyspace = cassandra.new_keyspace_name()
-    with contextlib.closing(stores.Site(cassandra.settings("deferred", keyspace))) as server:
+    settings = cassandra.settings("deferred", keyspace) | {"mailboxes": {"separator": ".", "defaults": []}}
+    with contextlib.closing(stores.Site(settings)) as server:
         server.cli("schema", "create", "--replication", f"{stores.DATACENTER}=1", timeout=300)
         server.cli("restore", recorded / "backup", timeout=300)
         server.start()
