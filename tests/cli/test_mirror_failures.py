@@ -15,6 +15,7 @@ from support.account import Account
 from support.mirror import Machine, Relay, pair, queue_one, relaying
 from support.problems import assert_cleared, assert_reported
 from support.process import until
+from support.releases import release_binary
 from support.small_disk import SmallDisk
 from support.store_migration import ALICE, BOB, DOMAIN, PASSWORD, imap, letter
 
@@ -424,3 +425,19 @@ def test_a_silent_peer_does_not_prevent_a_start(stack):
     server.start()
     silent.settimeout(0)
     silent.accept()[0].close()
+
+
+@pytest.mark.long
+@pytest.mark.unencrypted
+@pytest.mark.parametrize("released", ["source", "copy"])
+def test_a_peer_of_another_format_is_named_and_nothing_is_copied(stack, released):
+    primary, mirror = (stack.enter_context(contextlib.closing(Machine())) for _ in range(2))
+    (primary if released == "source" else mirror).binary = release_binary("0.4.0")
+    primary.write_config()
+    stack.enter_context(contextlib.closing(Relay(primary, mirror)))
+    mirror.token_path.write_bytes(primary.start().cli("token", "create", "standby", "--scope", "mirror").stdout)
+    primary.domain_add(DOMAIN)
+    mirror.run("mirror")
+    until(lambda: mirror.events("mirror-failed"))
+    assert f"on the machine of the {released}, and run `posthouse schema upgrade`" in mirror.status()["error"]
+    assert mirror.cli("domain", "list").stdout == b""

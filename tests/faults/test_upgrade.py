@@ -14,7 +14,7 @@ import tarfile
 
 import pytest
 
-from support.backups import tree
+from support.backups import generations, rewrite_manifest, tree
 from support.damage import make_old, rows
 from support.posthouse import ROOT, Server
 from support.process import program
@@ -212,13 +212,13 @@ def test_a_full_disk_is_continued_by_the_next_run(old, recorded):
 
 def test_a_restore_over_an_old_store_converts_the_store_and_the_file_that_stays(old, recorded):
     backups = shutil.copytree(recorded / "sqlite/backup", old.directory / "backups")
-    generations, text = tree(backups / "generations"), old.config_path.read_bytes()
+    saved, text = tree(backups / "generations"), old.config_path.read_bytes()
     before = files(old)
     old.cli("restore", backups, "--force", "--to", old.data_dir, "--dry-run")
     assert files(old) == before
     report = json.loads(old.cli("--json", "restore", backups, "--force", "--to", old.data_dir, "--keep-newer-mail").stdout)
     assert report["upgrade"] and report["access_is_complete"] and outcome(old)[3] == [text]
-    assert tree(backups / "generations") == generations
+    assert tree(backups / "generations") == saved
     assert (old.data_dir / report["previous_store"] / "posthouse.db").read_bytes() == (recorded / "sqlite/data/posthouse.db").read_bytes()
     assert old.cli("schema", "upgrade").stdout == b""
     old.start().cli("check", "--full")
@@ -228,6 +228,32 @@ def test_a_restore_converts_the_saved_configuration(empty, recorded):
     empty.cli("restore", recorded / "sqlite/backup")
     [saved] = (empty.data_dir / "restored-site").rglob("posthouse.yaml")
     assert "the former default" in saved.read_text()
+
+
+@pytest.mark.parametrize("has_file", [False, True], ids=["bare machine", "the same file"])
+def test_the_converted_configuration_returns_to_its_path(empty, has_file):
+    backups, text = empty.directory / "backups", empty.config_path.read_text()
+    empty.domain_add("example.org")
+    empty.cli("backup", backups)
+    rewrite_manifest(generations(backups)[0], lambda manifest: manifest.update(format=2))
+    shutil.rmtree(empty.data_dir)
+    if not has_file:
+        empty.config_path.unlink()
+    printed = empty.cli("restore", backups).stdout
+    assert b"upgrade " in printed and b"differs" not in printed
+    assert "the former default" in empty.config_path.read_text()
+    assert outcome(empty)[3] == ([text.encode()] if has_file else [])
+    assert not (empty.data_dir / "restored-site").exists()
+    empty.start()
+
+
+def test_a_backup_of_a_higher_format_is_refused(empty):
+    backups = empty.directory / "backups"
+    empty.domain_add("example.org")
+    empty.cli("backup", backups)
+    rewrite_manifest(generations(backups)[0], lambda manifest: manifest.update(format=manifest["format"] + 1))
+    before = files(empty)
+    assert b"format is above" in refusal(empty, "restore", backups, "--force") and files(empty) == before
 
 
 def test_a_directory_of_old_generations_gets_a_new_one(old, recorded):
