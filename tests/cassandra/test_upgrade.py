@@ -154,6 +154,22 @@ def test_only_the_upgrade_opens_an_old_keyspace(stack, make_keyspace, session, i
     server.cli("schema", "upgrade", timeout=300)  # a server of this format is no obstacle
 
 
+def test_each_machine_converts_its_own_file_while_other_servers_run(stack, make_keyspace):
+    settings = make_keyspace()
+    running, late = stopped(stack, settings).start(), stopped(stack, settings)
+    text = running.config_path.read_text()
+    assert running.cli("schema", "upgrade", timeout=300).stdout == b"" and running.config_path.read_text() == text
+
+    (late.data_dir / "spool").mkdir()  # as every release leaves it
+    for words in (("serve",), ("user", "list"), ("schema", "check")):
+        assert ADVICE in refusal(late, *words), words
+    late.cli("schema", "upgrade", "--dry-run", timeout=300)
+    assert ADVICE in refusal(late, "serve")
+    late.cli("schema", "upgrade", timeout=300)
+    assert "the former default" in late.config_path.read_text()
+    late.start()
+
+
 @pytest.mark.parametrize("suffix, rows, keeps_time, is_complete", [
     ("/finalized/holds/deletions", {"finalized_on_demand": "77", "deletions": "true"}, True, False),
     ("/finalized", {"finalized_on_demand": "66", "finalized": "77", "change": "lwt"}, True, True),

@@ -87,7 +87,7 @@ def old(original):
 
 
 def test_a_summary_comes_and_goes_with_its_message():
-    with contextlib.closing(Server()) as server:
+    with contextlib.closing(Server({"vault": {"days": 0}})) as server:
         fill(server, [message(number) for number in range(10)])
         with imap(server) as client:
             for command, summaries in (

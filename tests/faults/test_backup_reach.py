@@ -160,6 +160,7 @@ def test_the_hold_ends_with_the_connection(server, directory):
     first = server.data_dir / "segments/00000001.seg"
     server.stop()
     server.config["store"] = {**SEGMENTS["store"], "compact_interval_seconds": 1}
+    server.config["vault"] = {"days": 0}
     server.write_config()
     server.start()
     with socket.socket(socket.AF_UNIX) as connection:
@@ -171,7 +172,7 @@ def test_the_hold_ends_with_the_connection(server, directory):
                 connection.sendall(json.dumps(request).encode() + b"\n")
                 assert "snapshot" in json.loads(stream.readline())["result"]
             server.cli("mailbox", "clear", USER, "INBOX", "--yes")
-            with subprocess.Popen([server.binary, "--config", server.config_path, "erase"], stdout=subprocess.DEVNULL) as erasure:
+            with subprocess.Popen([server.binary, "--config", server.config_path, "erase", "--yes"], stdout=subprocess.DEVNULL) as erasure:
                 try:
                     until(lambda: server.events("erasure-delayed"))
                     assert first.exists()
