@@ -3,15 +3,11 @@
 
 import os
 import pathlib
-import pwd
-import shutil
 import tempfile
 
 import pytest
 from conftest import USER
 
-from support.backups import ask
-from support.lists import ADMIN
 
 
 @pytest.fixture

@@ -302,8 +302,7 @@ static enum ph_app_schema_work work_of(const char *word)
         [PH_APP_SCHEMA_CONFIRM_REPLICATION] = "confirm-replication",
     };
     unsigned work = 0;
-    while (work + 1 < sizeof words / sizeof words[0] &&
-           (words[work] == NULL || strcmp(words[work], word) != 0)) {
+    while (work + 1 < sizeof words / sizeof words[0] && strcmp(words[work], word) != 0) {
         work++;
     }
     return (enum ph_app_schema_work)work;

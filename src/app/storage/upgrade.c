@@ -192,7 +192,7 @@ static void find_mistakes_in_file(struct ph_config_source source, struct ph_buf 
 static int load(struct site *site, struct ph_config_source source, bool is_old, struct ph_buf *problems,
                 struct ph_error *err)
 {
-    site_fini(site);
+    PH_LOCAL(site_fini) struct site previous = *site;
     *site = (struct site){0};
     ph_buf_clear(problems);
     PH_TRY(ph_upgrade_config_read(source.path, is_old, &site->file, err));
@@ -268,17 +268,21 @@ static void say_nothing(const char *text, const char *statement, void *ctx)
 
 static const struct ph_upgrade_report silent = {.each = say_nothing};
 
+static int begin_copy(const char *directory, unsigned level, struct ph_error *err)
+{
+    struct ph_upgrade_sqlite found;
+    PH_TRY(ph_upgrade_sqlite_look(directory, &found, err));
+    found.origin.level = level;
+    return found.state == PH_UPGRADE_NEEDED ? ph_upgrade_sqlite_begin(directory, &found.origin, &silent, err)
+                                            : PH_OK;
+}
+
 int ph_app_upgrade_begin_copy(const char *directory, unsigned level, struct ph_error *err)
 {
     struct ph_store_owner owner;
-    struct ph_upgrade_sqlite found;
-    PH_TRY(ph_store_owner_find(directory, &owner, err));
+    int result = ph_store_owner_find(directory, &owner, err);
     ph_store_owner_enter(&owner);
-    int result = ph_upgrade_sqlite_look(directory, &found, err);
-    if (result == PH_OK && found.state == PH_UPGRADE_NEEDED) {
-        found.origin.level = level;
-        result = ph_upgrade_sqlite_begin(directory, &found.origin, &silent, err);
-    }
+    result = result == PH_OK ? begin_copy(directory, level, err) : result;
     ph_store_owner_leave(&owner);
     return result;
 }

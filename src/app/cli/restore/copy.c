@@ -55,10 +55,12 @@ int ph_cli_restore_release(const char *target, const char *generation, struct ph
     if (!is_copy && !conversion->is_old) {
         return PH_OK;
     }
-    PH_TRY(ph_app_upgrade_begin_copy(target, conversion->level, err));
     PH_LOCAL(ph_config_free) struct ph_config *defaults = NULL;
     PH_LOCAL_BUF(problems, PH_CONFIG_PROBLEMS_MAX);
-    int result = ph_config_load(&(struct ph_config_source){.path = "/dev/null"}, &defaults, &problems, err);
+    int result = ph_app_upgrade_begin_copy(target, conversion->level, err);
+    result = result == PH_OK
+                 ? ph_config_load(&(struct ph_config_source){.path = "/dev/null"}, &defaults, &problems, err)
+                 : result;
     if (result == PH_OK) {
         result = release_store(&(struct ph_config){.root = defaults->root, .master_key = key}, target,
                                is_copy, err);
