@@ -172,8 +172,8 @@ static int check_alone(const struct conversion *c)
 /* Runs PART with a presence row, which is not renewed, and with the state as it is then. */
 static int run_alone(struct conversion *c, int (*part)(struct conversion *c))
 {
-    PH_TRY(ph_cassandra_presence_begin(&c->presence, c->session, &c->keyspace, false, NULL, c->err));
-    int result = check_alone(c);
+    int result = ph_cassandra_presence_begin(&c->presence, c->session, &c->keyspace, false, NULL, c->err);
+    result = result == PH_OK ? check_alone(c) : result;
     result = result == PH_OK ? read_state(c) : result;
     result = result == PH_OK ? part(c) : result;
     ph_cassandra_presence_end(&c->presence);

@@ -4,6 +4,7 @@
 import json
 
 from one_node import DOMAIN
+
 from support.logins import DENIED, OK, listeners, with_password
 from support.posthouse import Server
 

@@ -310,9 +310,8 @@ static int verify(struct ph_cql_session *session, const struct ph_app_schema_req
                   struct ph_error *err)
 {
     struct ph_cassandra_keyspace keyspace = request->keyspace;
-    struct ph_schema_findings findings;
-    int result = ph_cassandra_schema_verify(session, &keyspace, &findings, err);
-    ph_schema_findings_free(&findings);
+    PH_LOCAL(ph_schema_findings_free) struct ph_schema_findings findings = {0};
+    const int result = ph_cassandra_schema_verify(session, &keyspace, &findings, err);
     if (result != PH_OK || request->advise == NULL || keyspace.is_shared) {
         return result;
     }

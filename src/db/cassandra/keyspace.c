@@ -317,14 +317,15 @@ static int put_first_profile(struct ph_cql_session *session, const struct ph_cas
              "INSERT INTO %s.settings (name, value) VALUES ('" PH_CASSANDRA_PROFILE
              "', ?) USING TIMESTAMP %llu",
              keyspace->name, (unsigned long long)ph_cassandra_first_timestamp());
-    PH_TRY(ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM,
-                            &(struct ph_cql_value){(const uint8_t *)value, (int32_t)strlen(value)}, 1, &done,
-                            err));
+    int result = ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM,
+                                  &(struct ph_cql_value){(const uint8_t *)value, (int32_t)strlen(value)}, 1,
+                                  &done, err);
     ph_cql_result_free(done);
-    /* It gives way to a tombstone too. */
-    PH_TRY(find_row(session, keyspace->name, "settings WHERE name = 'profile'", PH_CQL_LOCAL_QUORUM,
-                    &is_there, err));
-    return is_there ? PH_OK : ph_cassandra_profile_put(session, keyspace, err);
+    if (result == PH_OK) { /* it gives way to a tombstone too */
+        result = find_row(session, keyspace->name, "settings WHERE name = 'profile'", PH_CQL_LOCAL_QUORUM,
+                          &is_there, err);
+    }
+    return result != PH_OK || is_there ? result : ph_cassandra_profile_put(session, keyspace, err);
 }
 
 int ph_cassandra_derived_since_put(struct ph_cql_session *session, const char *keyspace, uint64_t since_us,

@@ -299,11 +299,10 @@ int ph_cassandra_presence_all_write_derived(struct ph_cql_session *session, cons
 {
     char text[TEXT_BYTES];
     struct ph_cql_result *found = NULL;
-    *out_do_all = false;
     snprintf(text, sizeof text, "SELECT executedOn, state FROM %s.tasks WHERE kind = 'presence'", keyspace);
-    PH_TRY(ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM, NULL, 0, &found, err));
-    *out_do_all = true;
-    for (size_t row = 0; row < ph_cql_result_row_count(found); row++) {
+    const int result = ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM, NULL, 0, &found, err);
+    *out_do_all = result == PH_OK;
+    for (size_t row = 0; result == PH_OK && row < ph_cql_result_row_count(found); row++) {
         const uint8_t *ptr;
         size_t len;
         if (ph_cql_result_cell(found, row, 0, &ptr, &len) &&
@@ -312,5 +311,5 @@ int ph_cassandra_presence_all_write_derived(struct ph_cql_session *session, cons
         }
     }
     ph_cql_result_free(found);
-    return PH_OK;
+    return result;
 }
