@@ -45,7 +45,7 @@ class PosthouseNode(servers.Posthouse):
             "listeners": [{"protocol": protocol, "address": f"{self.host}:0", "tls": "none"} for protocol in ("lmtp", "pop3")],
             "auth": {"plaintext_networks": ["10.77.0.0/16"], "argon2_memory_kib": 64, "argon2_passes": 1,
                      "cache_seconds": 86400, "hash_queue": 100000},
-            "limits": {"connections": 20000, "connections_per_address": 0},
+            "limits": {"connections": 20000, "unauthenticated_per_address": 0, "connections_per_user": 0},
             "store": {"engine": "cassandra"},
             "cassandra": {"contact_points": cluster.contact_points(datacenter), "local_datacenter": datacenter,
                           "keyspace": keyspace, "profile": profile.removesuffix("+james"),

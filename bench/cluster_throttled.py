@@ -34,7 +34,7 @@ def measure(deliver: Callable[..., Figures], relay: CqlRelay, seconds: int) -> F
 def run_profile(profile: str, relay: CqlRelay, seconds: int, binaries: pathlib.Path) -> Figures:
     settings = {
         "store": {"engine": "cassandra"},
-        "limits": {"connections": 2 * OVERLOAD_CONNECTIONS, "connections_per_address": 0},
+        "limits": {"connections": 2 * OVERLOAD_CONNECTIONS, "unauthenticated_per_address": 0, "connections_per_user": 0},
         "cassandra": {"contact_points": [f"{relay.address}:{relay.port}"], "local_datacenter": "dc1", "profile": profile,
                       "keyspace": "throttled_" + profile.replace("-", "_")},
     }  # fmt: skip

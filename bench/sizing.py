@@ -68,6 +68,7 @@ class Deployment:
         return {
             "store": {"engine": "cassandra"},
             "cassandra": cassandra,
+            "cluster": {"notifications": True, "port": 0},
             "auth": {"plaintext_networks": local, "trusted_networks": local, "argon2_memory_kib": 64, "argon2_passes": 1},
             "quota": {"messages": 10_000_000},
         }

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.founding
 @pytest.fixture(scope="module")
 def server(kept_keyspaces):
     """Without the vault, which keeps a message that it cannot copy from being deleted."""
-    with kept_keyspaces.maker() as make, server_of(make(profile="deferred") | {"vault": {"days": 0}}) as running:
+    with kept_keyspaces.maker() as make, server_of(make(profile="deferred")) as running:
         running.domain_add(DOMAIN)
         yield running
 

@@ -66,7 +66,8 @@ def delete(store, index):
 
 @pytest.fixture
 def filled():
-    store = Store(settings={**SETTINGS, "store": {"segment_bytes": MIB, "compact_interval_seconds": 1}})
+    """Has no vault, so that a deletion frees its content."""
+    store = Store(settings={**SETTINGS, "store": {"segment_bytes": MIB, "compact_interval_seconds": 1}, "vault": {"days": 0}})
     store.add_alice()
     for number in range(3):
         store.deliver(message(number), USER)

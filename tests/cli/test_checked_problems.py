@@ -17,6 +17,7 @@ import pytest
 from conftest import SETTINGS, USER, Store
 
 from support import damage, logins, preload, tenures
+from support.admin_socket import Admin
 from support.backups import generations
 from support.client_certificates import publish, root_ca, rule
 from support.dns import NameServer
@@ -161,7 +162,7 @@ def test_writes_wait_while_another_program_locks_the_database(stack):
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
     resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))
-    server = stack.enter_context(Store(SETTINGS | {"limits": {"connections_per_address": 0}}, logins.listeners("lmtp"))).add_alice()
+    server = stack.enter_context(Store(SETTINGS | {"limits": {"unauthenticated_per_address": 0}}, logins.listeners("lmtp"))).add_alice()
     server.deliver(letter("creates the mailbox"), USER)
     clients = [stack.enter_context(contextlib.closing(smtplib.LMTP(*server.address("lmtp", "none"), "client.example.net", timeout=120)))
                for _ in range(count)]
@@ -386,6 +387,8 @@ def test_the_limit_of_a_customer_with_many_domains_takes_little_memory(make):
             return next(int(line.split()[1]) for line in status if line.startswith("VmHWM:"))
 
     site, domains = make(), [f"d{number}.example" for number in range(700)]
+    with Admin(site.server.data_dir / "admin.sock") as admin:  # `apply` would generate a DKIM key for each
+        assert not any("error" in admin.ask("domain add", {"domain": domain, "no-key": True}) for domain in domains)
     (site.backups / "site.json").write_text(json.dumps({"domains": {domain: {"customer": "one"} for domain in domains}}))
     site.run("apply", site.backups / "site.json")
     site.add(f"ann@{domains[0]}")

@@ -123,7 +123,7 @@ def test_without_a_server(offline, words):
 
 
 def test_many_are_listed_once_each(offline):
-    offline.config["limits"] = {"connections_per_address": 1000}
+    offline.config["limits"] = {"unauthenticated_per_address": 0, "connections_per_user": 0}
     offline.write_config()
     online = offline.start()
     sessions = [poplib.POP3(*online.address("pop3"), timeout=60) for _ in range(900)]

@@ -121,7 +121,7 @@ def test_erasures_leave_no_freed_memory_in_the_heap(site):
 
 
 def test_idle_clients_leave_the_server_the_descriptors_that_it_needs():
-    settings = SETTINGS | {"limits": {"unauthenticated_per_address": 0, "connections_per_address": 0}}
+    settings = SETTINGS | {"limits": {"unauthenticated_per_address": 0}}
     with Store(settings=settings, prefix=("prlimit", "--nofile=256")) as server, contextlib.ExitStack() as stack:
         server.add_alice()
         client = stack.enter_context(imaplib.IMAP4(*server.address("imap"), timeout=60))
@@ -136,7 +136,7 @@ def test_idle_clients_leave_the_server_the_descriptors_that_it_needs():
 @pytest.mark.parametrize("order", [("jmap", "http", "admin", "imap"), ("imap", "admin", "http", "jmap")], ids=lambda order: order[0])
 def test_idle_clients_of_all_protocols_share_the_descriptors(order):
     listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "none"} for protocol in order]
-    settings = SETTINGS | {"limits": {"unauthenticated_per_address": 0, "connections_per_address": 0},
+    settings = SETTINGS | {"limits": {"unauthenticated_per_address": 0},
                            "jmap": {"connections_per_address": 0}}
     with Store(settings=settings, listeners=listeners, prefix=("prlimit", "--nofile=256")) as server, contextlib.ExitStack() as stack:
         server.add_alice()

@@ -27,7 +27,7 @@ class ClusterServer(Server):
                 "contact_points": cluster.contact_points(datacenter), "local_datacenter": datacenter, "keyspace": keyspace,
                 "profile": "lwt-free", "request_timeout_ms": 5000, "requests_max": 64, "requests_waiting_max": 256,
                 **of_cassandra},
-            "limits": {"connections_per_address": 0},
+            "limits": {"unauthenticated_per_address": 0, "connections_per_user": 0},
         })  # fmt: skip
 
     def standard_listeners(self):

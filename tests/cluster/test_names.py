@@ -31,8 +31,6 @@ pytestmark = pytest.mark.long
 class Place(ClusterServer):
     def __init__(self, cluster, datacenter, keyspace):
         super().__init__(cluster, datacenter, 5, keyspace, profile="deferred", request_timeout_ms=REQUEST_TIMEOUT_MS)
-        self.config["problems"] = {"mail_to": [], "mail_customers": False}  # with mail, the server would query the machine's DNS
-        self.write_config()
 
     def standard_listeners(self):
         return [*super().standard_listeners(), {"protocol": "imap", "address": f"{self.host}:143", "tls": "none"}]

@@ -48,7 +48,7 @@ USERS = 4
 SESSION_SECONDS = 20  # for one session, on a busy machine under sanitizers; the server has nothing to wait for
 
 SERVERS["fuzzed"] = (
-    {"limits": {"connections_per_address": 0, "message_bytes": 200000}, "log": {"level": "info"},
+    {"limits": {"unauthenticated_per_address": 0, "connections_per_user": 0, "message_bytes": 200000}, "log": {"level": "info"},
      "pop3": {"login_seconds": 5, "idle_seconds": 5}, "smtp": {"command_seconds": 5, "data_seconds": 5, "useless_commands": 20},
      "proxy_protocol": {"networks": ["127.0.0.1/32"]}, "workers": {"tls_handshake_seconds": 5}, "vault": {"days": 1}},
     {name + "-proxy": {"protocol": protocol, "address": "127.0.0.1:0", "tls": tls, "proxy_protocol": True}

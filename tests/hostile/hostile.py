@@ -14,10 +14,10 @@ PATIENCE_SECONDS = 60
 
 # As in tests/wire/servers.py: name -> (settings, listeners besides).
 HOSTILE_SERVERS = {
-    "open": ({"limits": {"connections_per_address": 0, "connections": 20000}, "log": {"level": "info"}}, {}),
+    "open": ({"limits": {"unauthenticated_per_address": 0, "connections_per_user": 0, "connections": 20000}, "log": {"level": "info"}}, {}),
     "hurried": (
         {
-            "limits": {"connections_per_address": 0},
+            "limits": {"unauthenticated_per_address": 0, "connections_per_user": 0},
             "pop3": {"login_seconds": 1, "idle_seconds": 2},
             "smtp": {"command_seconds": 1, "data_seconds": 1, "message_seconds": 2},
             "workers": {"tls_handshake_seconds": 1},
@@ -29,7 +29,7 @@ HOSTILE_SERVERS = {
     # As an operator has it: real hashes, late answers.
     "guarded": (
         {
-            "limits": {"connections_per_address": 0},
+            "limits": {"unauthenticated_per_address": 0, "connections_per_user": 0},
             "auth": {
                 "hash_threads": 2, "hash_queue": 200, "argon2_memory_kib": 19456, "argon2_passes": 2,
                 "failure_delay_ms": 500, "failures_before_delay": 20, "failures": 1000000,

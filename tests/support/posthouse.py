@@ -47,6 +47,12 @@ TURNED_OFF = {
     # The same tests run on a keyspace that is shared with James, which needs ".". They compare whole lists of mailboxes.
     "mailboxes": {"separator": ".", "defaults": []},
 }
+TURNED_OFF_ON_CASSANDRA = {
+    # These tests count the statements of a deletion, check that its rows are gone, and compare with James, which keeps no copy.
+    "vault": {"days": 0},
+    # Servers on one machine would need the same UDP port, and polling must work by itself.
+    "cluster": {"notifications": False},
+}
 # The commands that ask before they act. Without a terminal they need --yes.
 ASKING = re.compile(
     r"\b(hold remove|retention (set|remove|apply)|(domain|user|dkim|certificate) remove|queue (delete|takeover)|mailbox (delete|clear)"
@@ -103,7 +109,9 @@ class Server:
     def write_config(self):
         config = self.config
         if self.binary == BINARY:
-            config = config | {section: keys | config.get(section, {}) for section, keys in self.turned_off.items()}
+            is_cassandra = config.get("store", {}).get("engine") == "cassandra"
+            turned_off = self.turned_off and self.turned_off | (TURNED_OFF_ON_CASSANDRA if is_cassandra else {})
+            config = config | {section: keys | config.get(section, {}) for section, keys in turned_off.items()}
         is_shared = config.get("cassandra", {}).get("shared_with_james")
         if IS_ENCRYPTED and self.binary == BINARY and not is_shared:
             key = self.directory / "store.key"

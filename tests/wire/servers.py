@@ -36,7 +36,7 @@ SERVERS = {
     "narrow": ({"auth": {"hash_threads": 1, "hash_queue": 2, "argon2_memory_kib": 65536, "argon2_passes": 4}}, {}),
     "locked": ({"auth": {"failures": 3}}, {}),
     "quick-handshake": ({"workers": {"tls_handshake_seconds": 1}}, {}),
-    "spacious": ({"limits": {"connections_per_address": 2000}}, {}),
+    "spacious": ({"limits": {"unauthenticated_per_address": 0, "connections_per_user": 0}}, {}),
     "crowded": ({"limits": {"connections_per_address": 3}}, {}),
     "full": ({"limits": {"connections": 4}}, {}),
     "proxied": (
