@@ -14,9 +14,9 @@ USER = "alice@example.org"
 PASSWORD = "correct-horse-battery"
 # The files that `make test` runs. The others are `extended`, so that a new file does not add to its budget.
 FIRST_TIER = """
-    accounts acme aliases api api_james audit backup_keep base64_frames cassandra catalogs client_setup declarations defaults
-    dkim_keys doctor encrypted_content encrypted_rows health init lifecycle lockouts mail manual metrics oidc old_rows older_server path_errors
-    permissions problems provisioning queue restore_site sandbox script_transfer self_service server spellings sso store_migrate
+    accounts acme api api_james audit backup_keep base64_frames cassandra catalogs client_setup declarations defaults
+    dkim_keys doctor encrypted_content encrypted_rows health init lifecycle lockouts mail manual metrics oidc old_rows other_version path_errors
+    permissions problems provisioning queue removed_keys restore_site sandbox script_transfer self_service server spellings sso store_migrate
     strict_senders trace usage user_import vault
 """.split()
 

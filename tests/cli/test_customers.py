@@ -53,7 +53,7 @@ def test_the_domains_of_a_customer_are_isolated_together(site):
 
     site.run("domain", "set", "all", "--isolation", "off")
     site.run("domain", "set", "a.example", "--isolation", "on")
-    give(site, "none", "a2.example")
+    site.run("domain", "set", "a2.example", "--customer", "none", "--force")
     assert others(site.server, amy) == [] and site.json("domain", "show", "a2.example")["isolated"]
 
 
@@ -163,10 +163,7 @@ def test_administrators_stay_with_their_customer(site):
 
     site.run("domain", "remove", "b.example", "--with-users", "--yes")
     site.server.domain_add("b.example")
-    assert second.get("/domains") == ["a2.example"] and site.json("domain", "show", "b.example")["customer"] is None
-    give(site, "one", "a2.example")
-    give(site, "two", "b.example")
-    assert second.status("GET", "/domains") == 401
+    assert second.status("GET", "/domains") == 401 and site.json("domain", "show", "b.example")["customer"] is None
 
 
 def test_a_domain_moves_whole_and_back(site):
@@ -238,7 +235,7 @@ def test_the_new_domain_must_be_free(site):
     status, text = client(site.server, "host").send("POST", f"/domains/{OLD}/rename/{NEW}")
     result = json.loads(text)
     assert (status, result["ending"], result["beginning"]) == (200, [f"sender {OLD} {bob} block"], [f"policy {NEW} spam tag"])
-    assert f"dkim generate {NEW}" in result["warning"] and site.json("domain", "show", NEW)["suspended"]
+    assert site.json("dkim", "list", NEW) != [] and site.json("domain", "show", NEW)["suspended"]
     assert fields(site, "alias", "address", "target") == [(ann, f"ann@{NEW}")]
 
 

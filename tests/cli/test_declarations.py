@@ -12,7 +12,7 @@ from support.audit import records
 # Code that serves several operations, of which only some give these arguments. One of them must declare each.
 QUEUE_FILTERS = {"user", "sender", "recipient", "domain", "state"}
 SHARED = {
-    "expire.c": {"anew", "dry-run"}, "lifecycle.c": {"dry-run"}, "queue_filter.c": QUEUE_FILTERS, "rules.c": {"all", "removed"},
+    "expire.c": {"anew", "dry-run"}, "lifecycle.c": {"dry-run"}, "queue_filter.c": QUEUE_FILTERS, "rules.c": {"all", "open", "removed"},
     "repair.c": {"anew", "part", "parts", "scrub", "wait"}, "time_range.c": {"age"}, "trace_filter.c": {"domains"},
     "deputy.c": {"access", "read-only", "send-as", "until"}, "rights.c": {"author"},
 }  # fmt: skip
