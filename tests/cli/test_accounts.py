@@ -20,7 +20,7 @@ def test_domains(store):
     store.domain_add("Example.NET")
     assert sorted(store.lines("domain", "list")) == ["example.net", "example.org"]
     assert sorted(item["domain"] for item in store.json("domain", "list")) == ["example.net", "example.org"]
-    assert store.error("domain", "add", "EXAMPLE.org") == (73, "conflict")
+    assert store.json("domain", "add", "EXAMPLE.org")["domain"] == "example.org" and len(store.lines("domain", "list")) == 2
     assert store.error("domain", "add", "not a domain") == (65, "invalid")
     store.cli("domain", "remove", "example.net")
     assert store.lines("domain", "list") == ["example.org"]

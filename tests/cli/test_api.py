@@ -565,7 +565,7 @@ def test_whether_the_tables_are_complete(server, api):
     with database(server) as connection:
         connection.execute("ALTER TABLE quotaLimit RENAME TO other")
     [lack] = api.ask("GET", "/schema")[1]
-    assert "quotaLimit" in lack["text"] and lack["statement"].startswith("CREATE TABLE quotaLimit")
+    assert lack == {"text": "the store has lost the TABLE quotaLimit: restore a backup", "statement": None}
 
 
 def test_several_parts_of_health(server, api):

@@ -5,7 +5,7 @@ import json
 import shutil
 import time
 
-COMPONENTS = {"store", "content", "disk", "clock", "writes", "queue", "passwords", "connections", "certificates"}
+COMPONENTS = {"store", "content", "disk", "clock", "writes", "queue", "passwords", "connections", "certificates", "erasure"}
 
 
 def statements(server, name):

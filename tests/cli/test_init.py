@@ -122,9 +122,9 @@ def test_it_says_that_an_override_is_not_written(setup):
 def test_it_prepares_sending_and_the_postmaster(setup):
     printed = setup.full().stdout.decode()
     settings = yaml.safe_load(setup.config.read_text())
-    assert (settings["outbound"], settings["smtp"]["check_from_header"]) == ({"mode": "direct"}, True)
+    assert (settings["outbound"], settings["smtp"]) == ({"mode": "direct"}, {"postmaster": "alice@example.org"})
     assert setup.cli("dns", "example.org") in printed
-    assert settings["vault"] == {"days": 30} and "The vault is on" in printed
+    assert "deleted mail can be restored for 30 days" in printed
     subprocess.run([BINARY, "--config", setup.config, "deliver", "postmaster@example.org"], input=b"Subject: a\r\n\r\n",
                    timeout=60, check=True)
     assert len(setup.cli("message", "list", "alice@example.org").splitlines()) == 1

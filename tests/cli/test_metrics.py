@@ -94,7 +94,7 @@ def test_a_pop3_session(server):
     assert found.by("posthouse_commands_total", "command", protocol="pop3", result="error") == {"other": 1, "STAT": 1}
     assert found.by("posthouse_command_duration_seconds_count", "command", protocol="pop3") == {
         "USER": 1, "PASS": 1, "STAT": 2, "RETR": 2, "QUIT": 1, "other": 1}
-    assert found.by("posthouse_sessions_total", "protocol") == {"admin": 3, "lmtp": 1, "pop3": 1}
+    assert found.by("posthouse_sessions_total", "protocol") == {"admin": 4, "lmtp": 1, "pop3": 1}
     assert found.by("posthouse_sessions_open", "protocol") == {"admin": 1}
     assert found.by("posthouse_session_ends_total", "reason", protocol="pop3") == {"service": 1}
     [session] = [one for one in server.events("session") if one["protocol"] == "pop3"]

@@ -23,9 +23,10 @@ from support.process import until
 def server() -> Iterator[Any]:
     with contextlib.ExitStack() as stack:
         names = stack.enter_context(NameServer({}, port=0))
-        settings = {"problems": {"check_seconds": 1}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"}}
+        settings = {"problems": {"check_seconds": 1}}
         store = stack.enter_context(contextlib.closing(Store(settings=SETTINGS | settings, listeners=listeners())))
         store.domain_add("example.org")
+        store.resolver = names.endpoint  # only for `doctor`: the server would report the missing records
         yield store.start()
 
 
@@ -55,7 +56,8 @@ def test_every_reader_shows_a_failed_reload_until_one_succeeds(server: Any) -> N
     assert "no|such_key" in item["text"] and item["remedy"] == "Correct the configuration, then reload."
     assert f"{item['remedy']} Since {item['since']}." in server.cli("attention").stdout.decode()
     assert ("reload", "warning") in gauges(server)
-    assert "problems: the last reload failed" in server.cli("doctor", check=False).stdout.decode()
+    doctor = server.cli("--set", f"dns.resolvers=[{server.resolver}]", "--set", "dns.dnssec=off", "doctor", check=False)
+    assert "problems: the last reload failed" in doctor.stdout.decode()
     code, line = plugin(server)
     assert (code, line.count("|")) == (1, 1) and line.startswith("POSTHOUSE WARNING - the last reload failed")
     server.cli("reload")

@@ -56,7 +56,7 @@ TURNED_OFF_ON_CASSANDRA = {
 # The commands that ask before they act. Without a terminal they need --yes.
 ASKING = re.compile(
     r"\b(hold remove|retention (set|remove|apply)|(domain|user|dkim|certificate) remove|queue (delete|takeover)|mailbox (delete|clear)"
-    r"|deleted purge)\b|(^|submit |--json )expire\b"
+    r"|deleted purge)\b|(^|submit |--json )(expire|apply)\b"
 )
 
 

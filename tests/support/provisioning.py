@@ -47,7 +47,9 @@ rules:
 
 
 def apply(store, text, *words, code=0):
-    result = store.cli("--json", "apply", "-", *words, stdin=text if isinstance(text, bytes) else text.encode(), check=False)
+    """Confirms, unless `code` is 77, the refusal for lack of --yes."""
+    data = text if isinstance(text, bytes) else text.encode()
+    result = store.cli("--json", "apply", "-", *words, stdin=data, check=False, confirms=code != 77)
     assert result.returncode == code, result.stdout.decode() + result.stderr.decode()
     return json.loads(result.stdout)
 

@@ -61,6 +61,11 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
     }
     PH_TRY(ph_layers_require_store(config, err));
     const int result = ph_sqlite_check_format(config->root->data_dir, err);
+    if (result ==
+        PH_ECORRUPT) { /* an empty table in place of a lost one would hide the loss, so no statement is offered */
+        each(err->text, NULL, ctx);
+        return PH_OK;
+    }
     return result == PH_ENOTFOUND ? PH_OK : result; /* the first start creates the tables */
 }
 

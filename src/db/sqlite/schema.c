@@ -145,7 +145,7 @@ int ph_sqlite_schema_check_objects(struct ph_sqlite_connection *connection, stru
             connection, ph_arena_printf(&arena, "SELECT count(*) FROM sqlite_master WHERE name = '%s'", name),
             &count, err));
         if (count == 0) {
-            return ph_fail(err, PH_EINVALID, "the store has lost the %s %s: restore a backup",
+            return ph_fail(err, PH_ECORRUPT, "the store has lost the %s %s: restore a backup",
                            ph_arena_strdup(&arena, kind), name);
         }
     }
