@@ -275,7 +275,7 @@ def test_operations_are_logged_without_secrets(online):
     online.add_alice()
     online.cli("user", "verify", USER, "--password-stdin", stdin=b"wrong-password", check=False)
     events = [(event["operation"], event["result"]) for event in online.events("admin")]
-    assert events == [("domain add", "ok"), ("user add", "ok"), ("user verify", "denied")]
+    assert events == [("domain add", "ok"), ("domain describe", "ok"), ("user add", "ok"), ("user verify", "denied")]
     assert PASSWORD not in online.log_text() and "wrong-password" not in online.log_text()
 
 

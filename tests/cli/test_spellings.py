@@ -87,7 +87,7 @@ def test_a_decomposed_name_finds_its_mailbox(site, tmp_path):
     name = "Bu\u0308ro"
     with Client(site.address("imap"), USER, PASSWORD) as imap:
         imap.command(b"ENABLE UTF8=ACCEPT")
-        imap.command(f'CREATE "{name}"'.encode())
+        imap.command('CREATE "Büro"'.encode())
         imap.command(f'APPEND "{name}" "01-Jan-2020 00:00:00 +0000" {{{len(MESSAGE)}+}}\r\n'.encode() + MESSAGE)
         imap.command(f'LIST "" "{name[:3]}*"'.encode())
         assert "Büro".encode() in imap.lines[0].octets

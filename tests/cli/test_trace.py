@@ -86,7 +86,10 @@ def test_the_logged_id_finds_the_copy_of_each_user(server):
     assert history(BOB) == [("stored", copy), ("read", copy), ("is there", copy)]
     server.cli("user", "rename", BOB, "rob@example.org")
     server.cli("message", "delete", "rob@example.org", copy)
-    assert history("rob@example.org") == [("stored", copy), ("read", copy), ("deleted", copy), ("is not there", trace)]
+    events = [("stored", copy), ("read", copy), ("deleted", copy)]
+    assert history("rob@example.org") == [*events, ("is in the vault, deleted from", copy)]
+    server.cli("deleted", "purge", "--days", "0")
+    assert history("rob@example.org")[-1] == ("is not there", trace)
 
 
 def test_a_forward_is_followed_by_queue_id_and_recipient(server):

@@ -190,12 +190,13 @@ def test_a_removal_that_fails_at_the_vault_leaves_the_user(server):
     assert rows(server, "SELECT * FROM mailboxPathV3") == rows(server, "SELECT * FROM imapUidTable") == []
 
 
-def test_nothing_is_kept_unless_asked(online):
-    online.add_alice()
-    online.deliver(b"Subject: tea\r\n\r\n", USER)
-    [message] = online.json("message", "list", USER)
-    online.cli("message", "delete", USER, message["id"])
-    assert deleted(online) == []
+def test_nothing_is_kept_with_zero_days():
+    with Store(settings={**SETTINGS, "vault": {"days": 0}}) as store:
+        store.add_alice()
+        store.deliver(b"Subject: tea\r\n\r\n", USER)
+        [message] = store.json("message", "list", USER)
+        store.cli("message", "delete", USER, message["id"])
+        assert deleted(store) == []
 
 
 def test_by_http():

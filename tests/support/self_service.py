@@ -306,8 +306,8 @@ def invitation_of(link):
 
 def check_invitation(first, second):
     user, page = "invited@example.org", Page(second)
-    link = invitation_of(first.cli("user", "add", user, "--invite").stdout.decode())
-    other = invitation_of(cli(first, "user", "invite", user, "--for", "2h")["link"])
+    other = invitation_of(first.cli("user", "add", user, "--invite").stdout.decode())
+    link = invitation_of(cli(first, "user", "invite", user, "--for", "2h")["link"])
     until(lambda: page.send("POST", "invitation", link)[0] == 200)
     assert page.call("POST", "invitation", link)["user"] == user
     # The link is no session, and a session is no link.

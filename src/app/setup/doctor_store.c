@@ -23,8 +23,9 @@ static bool is_cassandra(const struct ph_doctor *doctor)
 static void take_finding(const char *text, const char *statement, void *ctx)
 {
     ph_doctor_wrong(ctx, "The server will not start until this is fixed.",
-                    statement == NULL ? "no command can fix this; see docs/cluster/tables.md"
-                                      : "run posthouse schema upgrade (on SQLite, stop the server first)",
+                    !is_cassandra(ctx)  ? "restore a backup"
+                    : statement == NULL ? "no command can fix this; see docs/cluster/tables.md"
+                                        : "run posthouse schema upgrade",
                     "%s", text);
 }
 

@@ -85,7 +85,7 @@ int ph_sqlite_schema_format(struct ph_sqlite_connection *connection, int64_t *ou
 /* PH_ENOTFOUND: the file has no tables yet. PH_EINVALID: it has another format, or its upgrade is unfinished. */
 int ph_sqlite_schema_check(struct ph_sqlite_connection *connection, bool is_upgrading,
                            struct ph_error *err) PH_MUST_USE;
-/* PH_EINVALID: a table, index or trigger is missing. */
+/* PH_ECORRUPT: a table, index or trigger is missing. */
 int ph_sqlite_schema_check_objects(struct ph_sqlite_connection *connection, struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_schema_key_row(struct ph_sqlite_connection *connection, struct ph_db_key_row *out_row,
                              struct ph_error *err) PH_MUST_USE;

@@ -42,7 +42,7 @@ int ph_sqlite_restored(const char *path, const char *directory, uint64_t age_s,
 /* ---- The schema of a store that is not open ---- */
 
 /* Checks that the existing store in DIRECTORY can be opened. A server may have it open. PH_ENOTFOUND: it has no tables yet.
- * PH_EINVALID: it has another format (db/format.h), its upgrade is unfinished, or a part of its schema is missing. */
+ * PH_EINVALID: it has another format (db/format.h), or its upgrade is unfinished. PH_ECORRUPT: a part of its schema is missing. */
 int ph_sqlite_check_format(const char *directory, struct ph_error *err) PH_MUST_USE;
 
 /* Reads whether the existing store in DIRECTORY was created with the separator '/'. A server may have it open. */
