@@ -348,7 +348,7 @@ def test_a_mirror_erases_on_request_and_by_its_own_deadline():
     with contextlib.ExitStack() as stack:
         primary, standby = mirror.pair(stack, SETTINGS, SETTINGS)
         site = Site(primary, rounds=5)
-        standby.run("mirror")
+        standby.run("--set", "erasure.deadline_days=0", "mirror")
         standby.catch_up()
         site.purge()
         erase(primary)
@@ -356,7 +356,7 @@ def test_a_mirror_erases_on_request_and_by_its_own_deadline():
         standby.catch_up()
         site.assert_found(markers.in_directory(standby.data_dir, site.doomed))
         standby.stop()
-        standby.run("--set", "erasure.deadline_days=30", "mirror")
+        standby.run("mirror")
         until(lambda: standby.events("erased"))
         site.assert_erased(standby.data_dir)
 

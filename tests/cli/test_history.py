@@ -55,7 +55,9 @@ def test_from_delivery_to_deletion(online):
     client.pass_(PASSWORD)
     client.quit()
     online.cli("message", "delete", USER, message["id"], "--mailbox", "Work")
-    assert events(online, message["id"])[-2:] == [("deleted", "Work", "admin"), ("is not there", "", None)]
+    online.cli("deleted", "purge", "--days", "0")
+    assert ("deleted", "Work", "admin") in events(online, message["id"])
+    assert events(online, message["id"])[-1:] == [("is not there", "", None)]
 
 
 def test_lines_of_one_pop3_session(online):

@@ -28,7 +28,8 @@ def stack():
 
 @pytest.fixture
 def site(stack):
-    return Site(stack)
+    """Has no vault, so only a hold keeps deleted mail."""
+    return Site(stack, {"vault": {"days": 0}})
 
 
 @pytest.mark.asan
