@@ -181,14 +181,14 @@ static int run_alone(struct conversion *c, int (*part)(struct conversion *c))
 }
 
 int ph_upgrade_cassandra_look(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
-                              enum ph_upgrade_state *out_state, struct ph_upgrade_origin *origin,
-                              struct ph_error *err)
+                              bool allows_use, enum ph_upgrade_state *out_state,
+                              struct ph_upgrade_origin *origin, struct ph_error *err)
 {
     struct conversion c = {.session = session, .keyspace = *keyspace, .err = err, .origin = *origin};
     PH_TRY(read_state(&c));
     *out_state = c.state;
     *origin = c.origin;
-    return ph_upgrade_is_due(c.state) ? check_alone(&c) : PH_OK;
+    return ph_upgrade_is_due(c.state) && !allows_use ? check_alone(&c) : PH_OK;
 }
 
 /* ---- begin ---- */

@@ -12,10 +12,11 @@
 #include "upgrade/upgrade.h"
 
 /* PH_UPGRADE_NO_STORE: Posthouse has never used the keyspace, which may be that of James or may not exist. Sets has_unbound_values in
- * ORIGIN, and also its level if the upgrade has begun. */
+ * ORIGIN, and also its level if the upgrade has begun. With ALLOWS_USE, other processes may have the keyspace open, as they may
+ * during a dry run of `begin`. */
 int ph_upgrade_cassandra_look(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
-                              enum ph_upgrade_state *out_state, struct ph_upgrade_origin *origin,
-                              struct ph_error *err) PH_MUST_USE;
+                              bool allows_use, enum ph_upgrade_state *out_state,
+                              struct ph_upgrade_origin *origin, struct ph_error *err) PH_MUST_USE;
 
 /* Takes several seconds, and one more for each missing table. */
 int ph_upgrade_cassandra_begin(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,

@@ -9,6 +9,7 @@
 #include "db/format.h"
 #include "upgrade/config/changes.h"
 
+#define LEVEL_KEY "compatibility_level"
 #define MARK_START "# Converted by `posthouse schema upgrade` from level "
 #define MARK_END ". Keep this line."
 /* `init` and the package wrote this above compatibility_level. */
@@ -51,6 +52,9 @@ bool ph_upgrade_config_explain_key(const char *path, bool is_in_file, struct ph_
             ph_buf_printf(out, "the key is now `%s`", path_of(removed->section, removed->new_key).text);
         } else {
             ph_buf_printf(out, "the key is gone: %s", removed->behaviour);
+        }
+        if (is_in_file && strcmp(path, LEVEL_KEY) == 0) {
+            ph_buf_str(out, "; do not remove it by hand, because the upgrade needs its value");
         }
         ph_buf_str(out, is_in_file ? "; " PH_DB_UPGRADE_ADVICE
                                    : "; change the command line, and " PH_DB_UPGRADE_ADVICE " for the file");
@@ -225,7 +229,7 @@ static int convert(struct conversion *c, bool is_old_site)
 {
     const struct ph_yaml_text *old = c->old.yaml;
     const bool has_mark = read_mark(ph_buf_view(&old->text), &c->old.level);
-    const size_t level = ph_yaml_get(old, PH_YAML_ROOT, "compatibility_level");
+    const size_t level = ph_yaml_get(old, PH_YAML_ROOT, LEVEL_KEY);
     if (level != 0 && !parse_level(ph_bytes_str(ph_yaml_scalar(old, level)), &c->old.level)) {
         return ph_fail(c->err, PH_EINVALID, "%.120s: compatibility_level: expected a number from 0 to %d",
                        c->config->path, PH_UPGRADE_NEWEST_LEVEL);
@@ -234,7 +238,8 @@ static int convert(struct conversion *c, bool is_old_site)
         return PH_OK;
     }
     c->config->level = c->old.level;
-    c->old.may_be_new = !has_mark && level == 0 && !is_old_site;
+    c->config->lacks_level = !has_mark && level == 0;
+    c->old.may_be_new = c->config->lacks_level && !is_old_site;
     /* A converted file has had the new defaults, and its operator may have deleted the old values. */
     PH_TRY(has_mark ? PH_OK : keep_old_defaults(c));
     for (size_t i = 0; i < ph_removed_key_count; i++) {
@@ -306,6 +311,18 @@ void ph_upgrade_config_fini(struct ph_upgrade_config *config)
     ph_buf_fini(&config->old_text);
     ph_buf_fini(&config->changes);
     *config = (struct ph_upgrade_config){0};
+}
+
+void ph_upgrade_config_report_level(const struct ph_upgrade_config *config,
+                                    const struct ph_upgrade_report *report)
+{
+    if (config->lacks_level) {
+        ph_upgrade_say(
+            report, "%s has no " LEVEL_KEY ", so it counts as level 0; if you removed that key, %s",
+            config->path,
+            report->is_dry_run ? "put it back before the upgrade"
+                               : "put the old file back with the key, and " PH_DB_UPGRADE_ADVICE " again");
+    }
 }
 
 void ph_upgrade_config_report(const struct ph_upgrade_config *config, const struct ph_upgrade_report *report)

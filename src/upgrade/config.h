@@ -19,6 +19,7 @@ enum { PH_UPGRADE_CONFIG_MAX_BYTES = 4 << 20, PH_UPGRADE_NEWEST_LEVEL = 4 };
 struct ph_upgrade_config {
     char *path;
     unsigned level;     /* of the old file, also if it has been converted already; otherwise the newest */
+    bool lacks_level;   /* the old file has no compatibility_level, so `level` is 0 */
     bool differs;       /* `text` is not `old_text` */
     struct ph_buf text; /* for ph_config_source.text; its `ptr` is not NULL */
     struct ph_buf old_text;
@@ -39,6 +40,9 @@ void ph_upgrade_config_fini(struct ph_upgrade_config *config);
 /* If the dotted PATH names a removed key, appends what has replaced it and what to do, and returns true. */
 bool ph_upgrade_config_explain_key(const char *path, bool is_in_file, struct ph_buf *out);
 
+/* Reports a level that is only assumed, and how to correct it. */
+void ph_upgrade_config_report_level(const struct ph_upgrade_config *config,
+                                    const struct ph_upgrade_report *report);
 /* Reports each edit and each behaviour that changes. A dry run ends with a line whose STATEMENT is the converted text, if it differs. */
 void ph_upgrade_config_report(const struct ph_upgrade_config *config, const struct ph_upgrade_report *report);
 

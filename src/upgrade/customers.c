@@ -7,6 +7,7 @@
 #include "admin/recovery/access_items.h"
 #include "auth/grant.h"
 #include "base/local.h"
+#include "delivery/policy/policy.h"
 #include "upgrade/upgrade.h"
 
 struct domains {
@@ -38,7 +39,8 @@ static bool is_named_after(struct ph_bytes name, struct ph_bytes domain)
            (rest.len == 0 || (rest.ptr[0] == '-' && ph_bytes_to_u64(ph_bytes_from(rest, 1), &number)));
 }
 
-/* Reports whether a rename has named the customer NAME, and renames have brought all of its domains. */
+/* Reports whether a rename may have named the customer NAME, and renames have brought all of its domains. An operator who chose the
+ * same name has left the same rows. */
 static bool is_of_renames(struct ph_bytes name, struct ph_bytes members,
                           const struct ph_domain_rename *renames)
 {
@@ -70,10 +72,12 @@ int ph_upgrade_implied_customers(const struct ph_upgrade *upgrade, struct ph_err
         if (name.len > 0 && ph_domain_has_customer(accounts, domain) &&
             is_of_renames(name, ph_customer_members(accounts, name, &arena), renames)) {
             PH_TRY(ph_customer_imply(accounts, domain, name, err));
+            const char *text = ph_arena_strdup(&arena, domain);
             ph_upgrade_say(
                 upgrade->report,
-                "%s got its customer from a rename, which does not isolate it; `domain set --customer` does",
-                ph_arena_strdup(&arena, domain));
+                "the customer of %s does not isolate it, because a rename may have created that customer; "
+                "if you chose it, run `posthouse domain set %s --customer %s`",
+                text, text, ph_arena_strdup(&arena, name));
         }
     }
     return PH_OK;
@@ -93,12 +97,23 @@ static bool is_newly_apart(struct ph_accounts *accounts, struct ph_bytes one, st
            !ph_domains_have_same_customer(accounts, one, other);
 }
 
+/* Another customer's address counts as an outside one. The ban spares the forward of a user who has left. */
+static bool is_banned(const struct domains *domains, const struct ph_access_item *item)
+{
+    const struct ph_bytes user = ph_bytes_str(item->of);
+    const bool is_forward =
+        item->kind->id == PH_RECORD_FORWARDS && item->owner != NULL &&
+        !ph_account_state_get(ph_accounts_states(domains->accounts), PH_ACCOUNT_CLOSED, user, NULL, NULL);
+    return (is_forward || item->kind->id == PH_RECORD_REDIRECTS) &&
+           !ph_policy_may_forward(domains->accounts, user, ph_bytes_str(item->party), true, domains->arena);
+}
+
 static bool is_cut(const struct domains *domains, const struct ph_access_item *item)
 {
     const int kind = item->kind->id;
     if (item->of == NULL || item->party == NULL || item->effect == PH_RESTRICTS ||
         (kind != PH_RECORD_SHARES && kind != PH_RULE_SEND_AS && kind != PH_RULE_DEPUTY &&
-         kind != PH_RECORD_ALIASES)) {
+         kind != PH_RECORD_ALIASES && !is_banned(domains, item))) {
         return false;
     }
     const struct ph_bytes from = ph_grant_domain_of(ph_bytes_str(item->of));
@@ -111,6 +126,19 @@ static bool is_cut(const struct domains *domains, const struct ph_access_item *i
         }
     }
     return false;
+}
+
+static const char *describe_cut(const struct ph_access_item *item, struct ph_arena *arena)
+{
+    const int kind = item->kind->id;
+    if (kind == PH_RECORD_ALIASES) {
+        return ph_arena_printf(arena, "the alias %s still delivers, but gives no right to send as it",
+                               item->name);
+    }
+    const bool is_forwarding = kind == PH_RECORD_FORWARDS || kind == PH_RECORD_REDIRECTS;
+    return ph_arena_printf(
+        arena, "the %s %s no longer applies across customers%s", ph_access_of(item->kind)->noun, item->name,
+        is_forwarding ? ", because outside-forwarding is deny; `forwarding allow` exempts it" : "");
 }
 
 /* Changes nothing, so the links work again if their domains are given to one customer. */
@@ -136,12 +164,7 @@ int ph_upgrade_isolated_links(const struct ph_upgrade *upgrade, struct ph_error 
     for (size_t i = 0; i < items.list.count; i++) {
         const struct ph_access_item *item = &items.list.items[i];
         if (is_cut(&domains, item)) {
-            const char *text =
-                item->kind->id == PH_RECORD_ALIASES
-                    ? ph_arena_printf(&arena, "the alias %s still delivers, but gives no right to send as it",
-                                      item->name)
-                    : ph_arena_printf(&arena, "the %s %s no longer applies across customers",
-                                      ph_access_of(item->kind)->noun, item->name);
+            const char *text = describe_cut(item, &arena);
             if (strcmp(text, last) != 0) {
                 ph_upgrade_say(upgrade->report, "%s", text);
             }

@@ -103,7 +103,8 @@ static int read_state(struct ph_sqlite_connection *store, struct ph_upgrade_sqli
     return ph_sqlite_schema_key_row(store, &out_found->key_row, err);
 }
 
-int ph_upgrade_sqlite_look(const char *directory, struct ph_upgrade_sqlite *out_found, struct ph_error *err)
+int ph_upgrade_sqlite_look(const char *directory, bool allows_use, struct ph_upgrade_sqlite *out_found,
+                           struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct stat info;
@@ -118,7 +119,10 @@ int ph_upgrade_sqlite_look(const char *directory, struct ph_upgrade_sqlite *out_
     if (!ph_upgrade_is_due(out_found->state)) {
         return PH_OK;
     }
-    PH_TRY(check_unused(directory, err));
+    const int result = check_unused(directory, err);
+    if (result != PH_OK) {
+        return result == PH_EBUSY && allows_use ? PH_OK : result;
+    }
     return read_site_mark(&store, out_found, err);
 }
 

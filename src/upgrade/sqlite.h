@@ -18,10 +18,11 @@ struct ph_upgrade_sqlite {
     enum ph_upgrade_state state;
     struct ph_upgrade_origin origin; /* the level is known only for PH_UPGRADE_BEGUN */
     struct ph_db_key_row key_row;
-    uint64_t site_mark; /* PH_RESTORED_SITE_MARK (db/restored.h); 0: the store has none */
+    uint64_t site_mark; /* PH_RESTORED_SITE_MARK (db/restored.h); 0: the store has none, or is in use */
 };
 
-int ph_upgrade_sqlite_look(const char *directory, struct ph_upgrade_sqlite *out_found,
+/* With ALLOWS_USE, another process may have the store open, as it may during a dry run of `begin`. */
+int ph_upgrade_sqlite_look(const char *directory, bool allows_use, struct ph_upgrade_sqlite *out_found,
                            struct ph_error *err) PH_MUST_USE;
 /* Keeps the origin of an upgrade that has begun. */
 int ph_upgrade_sqlite_begin(const char *directory, const struct ph_upgrade_origin *origin,

@@ -5,7 +5,7 @@
  * The caller (app/storage/upgrade.h) runs these stages in order. Each can be repeated, so a run that was killed or met a full disk
  * continues with the next call.
  *
- *     look      reads the store's state, and checks that no process has it open; changes nothing
+ *     look      reads the store's state, and checks that no process has it open, except in a dry run; changes nothing
  *     begin     locks out earlier releases, records the origin, and adds the missing tables
  *     config    replaces the configuration file, and keeps a copy (upgrade/config.h)
  *     rows      opens the store, binds its encrypted values (upgrade/values.h), and runs the steps of upgrade/steps.def

@@ -85,8 +85,8 @@ def test_a_recorded_keyspace_is_upgraded_alone_and_after_a_kill_at_each_write(st
     before = settings_of(session, recorded)
     users = {row.name for row in session.execute(f"SELECT name FROM {recorded}.user")}
 
-    assert b"no table accountindex" in server.cli("schema", "upgrade", "--dry-run").stdout
     add_process(session, recorded)
+    assert b"no table accountindex" in server.cli("schema", "upgrade", "--dry-run").stdout
     assert b"in use by mx9 (42)" in refusal(server, "schema", "upgrade")
     assert b"no table accountindex" in refusal(server, "schema", "check") and settings_of(session, recorded) == before
     expire_processes(session, recorded)

@@ -105,6 +105,29 @@ def test_the_upgrade_lists_what_isolation_ends_and_spares_a_renamed_domain(site)
     assert len(ended) == 2 and all(ann in line for line in ended), lines
     site.server.start()
     assert others(site.server, bob) == [f"cy@{NEW}"]
+    [advice] = [line for line in lines if line.startswith(f"the customer of {NEW} does not isolate it")]
+    site.run(*advice.split("`")[1].split()[1:])
+    assert others(site.server, bob) == []
+
+
+def test_the_upgrade_lists_the_forwards_that_the_ban_now_stops(site):
+    [ann, amy, al], [bob, bea] = customer(site, "a.example", "ann", "amy", "al"), customer(site, "b.example", "bob", "bea")
+    site.put_script(amy, f'redirect "{bob}";')
+    run_all(site, f"""
+        alias add {ann} {bob} --type forward
+        alias add {ann} {bea} --type forward
+        alias add {ann} {amy} --type forward
+        alias add {ann} {OUTSIDE} --type forward
+        alias add {bea} {amy} --type forward
+        user leave {al} --forward {bob}
+        policy set a.example outside-forwarding deny
+        domain set a.example --customer one
+        forwarding allow {bea} --domain a.example
+    """)
+    site.server.stop()
+    damage.change(site.server, "INSERT INTO settings (name, value) VALUES ('upgrade', '4 bound')")
+    ended = [line.split(" no longer")[0] for line in site.run("schema", "upgrade").splitlines() if "outside-forwarding" in line]
+    assert ended == [f"the forward {ann} to {bob}", f"the Sieve redirect {amy} to {bob}"]
 
 
 def test_a_customer_has_one_user_limit_and_one_total_quota(site):

@@ -108,6 +108,21 @@ def test_the_text_of_a_dry_run_can_be_installed_by_hand(site):
     assert site.settings()["quota.bytes"] == str(5 << 20)
 
 
+def test_a_level_that_was_removed_by_hand_is_reported_and_can_be_put_back(site):
+    text, level = "hostname: mx.example.org\n", "compatibility_level: 4\n"
+    site.path.write_text(level + text)
+    assert "do not remove it by hand" in site.run("check-config", status=78)
+    assert "counts as level 0" not in site.run("schema", "upgrade", "--dry-run")
+    site.path.write_text(text)
+    for options, advice in ((["--dry-run"], "put it back before"), ([], "put the old file back with the key")):
+        first = site.run("schema", "upgrade", *options).splitlines()[0]
+        assert "counts as level 0" in first and advice in first
+    assert site.settings()["limits.connections_per_address"] == "100"
+    site.path.write_text(level + text)
+    site.run("schema", "upgrade")
+    assert "from level 4" in site.path.read_text() and "connections_per_address" not in site.path.read_text()
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to another user")
 def test_the_owner_and_the_mode_stay(site):
     site.path.write_text("hostname: mx.example.org\n")

@@ -98,7 +98,7 @@ def test_the_result_has_the_schema_of_a_new_store(empty):
 
 def test_without_a_store_nothing_is_created(empty):
     before = files(empty)
-    assert empty.cli("schema", "upgrade").stdout == b"" and files(empty) == before
+    assert empty.cli("schema", "upgrade").stdout.decode() == f"there is no store in {empty.data_dir}\n" and files(empty) == before
 
 
 def test_a_dry_run_changes_nothing(old):
@@ -106,6 +106,18 @@ def test_a_dry_run_changes_nothing(old):
     printed = old.cli("schema", "upgrade", "--dry-run").stdout
     assert b"user_version = 12" in printed and b"nothing was changed" in printed
     assert files(old) == before
+
+
+def test_a_dry_run_works_while_a_server_has_the_store_and_its_record(empty):
+    empty.domain_add("example.org")
+    empty.start().stop()
+    make_old(empty)
+    before = files(empty)
+    with open(empty.data_dir / "lock") as lock, open(f"{empty.config_path}.store-id") as record:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        fcntl.lockf(record, fcntl.LOCK_SH)
+        printed = empty.cli("schema", "upgrade", "--dry-run").stdout
+    assert b"user_version = 12" in printed and files(empty) == before
 
 
 def test_it_refuses_while_a_process_has_the_store(old):
@@ -228,6 +240,16 @@ def test_a_restore_converts_the_saved_configuration(empty, recorded):
     empty.cli("restore", recorded / "sqlite/backup")
     [saved] = (empty.data_dir / "restored-site").rglob("posthouse.yaml")
     assert "the former default" in saved.read_text()
+
+
+def test_a_restore_reports_what_the_steps_find(empty, tmp_path):
+    with tarfile.open(ROOT / "tests/compatibility/releases/0.4.0/stores.tar.xz") as archive:
+        archive.extractall(tmp_path, [one for one in archive if one.name.startswith("sqlite/backup")])
+    restore = ["restore", tmp_path / "sqlite/backup", "--to"]
+    lines = json.loads(empty.cli("--json", *restore, tmp_path / "first").stdout)["upgrade"]
+    assert any("is now isolated" in line for line in lines), lines
+    printed = empty.cli(*restore, tmp_path / "second").stdout.decode().splitlines()
+    assert [line.split(None, 1)[1] for line in printed if line.startswith("upgrade ")] == lines
 
 
 @pytest.mark.parametrize("has_file", [False, True], ids=["bare machine", "the same file"])

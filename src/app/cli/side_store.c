@@ -31,8 +31,8 @@ struct ph_master_key *ph_side_store_key(const struct ph_config *config)
     return config->side_key != NULL ? config->side_key : config->master_key;
 }
 
-int ph_side_store_open(struct ph_side_store *store, const struct ph_config *config, const char *directory,
-                       char separator, struct ph_error *err)
+static int open_store(struct ph_side_store *store, const struct ph_config *config, const char *directory,
+                      char separator, const struct ph_upgrade_report *report, struct ph_error *err)
 {
     *store = (struct ph_side_store){.root = *config->root, .config.root = &store->root};
     store->config.master_key = ph_side_store_key(config);
@@ -53,12 +53,25 @@ int ph_side_store_open(struct ph_side_store *store, const struct ph_config *conf
     root->audit.days = 0;
     root->log.level = PH_CONFIG_LOG_ERROR;
     int result = separator == '\0' ? check_exists(&store->config, err) : PH_OK;
-    result = result == PH_OK ? ph_app_upgrade_copy(&store->config, err) : result;
+    result = result == PH_OK ? ph_app_upgrade_copy(&store->config, report, err) : result;
     result = result == PH_OK ? ph_channel_open_store(&store->config, &store->channel, err) : result;
     if (result != PH_OK) {
         ph_side_store_close(store);
     }
     return result;
+}
+
+int ph_side_store_open(struct ph_side_store *store, const struct ph_config *config, const char *directory,
+                       char separator, struct ph_error *err)
+{
+    return open_store(store, config, directory, separator, NULL, err);
+}
+
+int ph_side_store_open_reporting(struct ph_side_store *store, const struct ph_config *config,
+                                 const char *directory, const struct ph_upgrade_report *report,
+                                 struct ph_error *err)
+{
+    return open_store(store, config, directory, '\0', report, err);
 }
 
 void ph_side_store_close(struct ph_side_store *store)

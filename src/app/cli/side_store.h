@@ -10,6 +10,8 @@
 
 #include "app/storage/channel.h"
 
+struct ph_upgrade_report;
+
 /* Must not move while it is open. */
 struct ph_side_store {
     struct ph_config_root root;
@@ -25,6 +27,10 @@ struct ph_master_key *ph_side_store_key(const struct ph_config *config);
  * key of its own. A store of another format is converted in place, so DIRECTORY must be the command's own. PH_EBUSY: another process has it. */
 int ph_side_store_open(struct ph_side_store *store, const struct ph_config *config, const char *directory,
                        char separator, struct ph_error *err) PH_MUST_USE;
+/* The same for a store that exists. REPORT gets the steps of its conversion, and what they find. */
+int ph_side_store_open_reporting(struct ph_side_store *store, const struct ph_config *config,
+                                 const char *directory, const struct ph_upgrade_report *report,
+                                 struct ph_error *err) PH_MUST_USE;
 void ph_side_store_close(struct ph_side_store *store);
 
 /* Creates a private directory in TMPDIR or /var/tmp. The caller frees *OUT_PATH. */

@@ -438,14 +438,15 @@ static struct ph_cassandra_keyspace keyspace_to_upgrade(const struct ph_config *
     return keyspace;
 }
 
-int ph_app_cassandra_upgrade_look(const struct ph_config *config, enum ph_upgrade_state *out_state,
-                                  struct ph_upgrade_origin *origin, struct ph_error *err)
+int ph_app_cassandra_upgrade_look(const struct ph_config *config, bool allows_use,
+                                  enum ph_upgrade_state *out_state, struct ph_upgrade_origin *origin,
+                                  struct ph_error *err)
 {
     const struct ph_cassandra_keyspace keyspace = keyspace_to_upgrade(config);
     PH_LOCAL(close_session) struct ph_cql_session *session = NULL;
     PH_TRY(ph_app_cassandra_residency(config, NULL, err)); /* the steps could not open the keyspace */
     PH_TRY(ph_app_cassandra_connect(config, 0, &session, err));
-    return ph_upgrade_cassandra_look(session, &keyspace, out_state, origin, err);
+    return ph_upgrade_cassandra_look(session, &keyspace, allows_use, out_state, origin, err);
 }
 
 int ph_app_cassandra_upgrade_begin(const struct ph_config *config, const struct ph_upgrade_origin *origin,

@@ -63,8 +63,9 @@ int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_sessi
                              struct ph_error *err) PH_MUST_USE;
 
 /* The stages of upgrade/cassandra.h. */
-int ph_app_cassandra_upgrade_look(const struct ph_config *config, enum ph_upgrade_state *out_state,
-                                  struct ph_upgrade_origin *origin, struct ph_error *err) PH_MUST_USE;
+int ph_app_cassandra_upgrade_look(const struct ph_config *config, bool allows_use,
+                                  enum ph_upgrade_state *out_state, struct ph_upgrade_origin *origin,
+                                  struct ph_error *err) PH_MUST_USE;
 int ph_app_cassandra_upgrade_begin(const struct ph_config *config, const struct ph_upgrade_origin *origin,
                                    const struct ph_upgrade_report *report, struct ph_error *err) PH_MUST_USE;
 int ph_app_cassandra_upgrade_finish(const struct ph_config *config, struct ph_error *err) PH_MUST_USE;

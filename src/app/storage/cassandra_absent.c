@@ -36,10 +36,12 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
     return refuse(err);
 }
 
-int ph_app_cassandra_upgrade_look(const struct ph_config *config, enum ph_upgrade_state *out_state,
-                                  struct ph_upgrade_origin *origin, struct ph_error *err)
+int ph_app_cassandra_upgrade_look(const struct ph_config *config, bool allows_use,
+                                  enum ph_upgrade_state *out_state, struct ph_upgrade_origin *origin,
+                                  struct ph_error *err)
 {
     (void)config;
+    (void)allows_use;
     (void)origin;
     *out_state = PH_UPGRADE_NO_STORE;
     return refuse(err);

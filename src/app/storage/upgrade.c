@@ -50,7 +50,7 @@ static int look_at_sqlite(struct run *run)
     struct ph_upgrade_sqlite found;
     struct ph_key_row key_row;
     PH_TRY(ph_layers_check_files(&(struct ph_layers){.config = run->config, .record = record}, run->err));
-    PH_TRY(ph_upgrade_sqlite_look(data_dir(run), &found, run->err));
+    PH_TRY(ph_upgrade_sqlite_look(data_dir(run), run->report->is_dry_run, &found, run->err));
     run->state = found.state;
     run->origin = found.origin;
     if (!ph_upgrade_is_due(run->state)) {
@@ -66,7 +66,8 @@ static int look_at_cassandra(struct run *run)
 {
     struct ph_key_row key_row;
     run->is_old_machine = ph_layers_check_machine(run->config, NULL) != PH_OK;
-    PH_TRY(ph_app_cassandra_upgrade_look(run->config, &run->state, &run->origin, run->err));
+    PH_TRY(ph_app_cassandra_upgrade_look(run->config, run->report->is_dry_run, &run->state, &run->origin,
+                                         run->err));
     const int result =
         ph_upgrade_is_due(run->state) ? ph_app_encryption_check(run->config, &key_row, run->err) : PH_OK;
     return result == PH_ENOTFOUND ? PH_OK : result;
@@ -210,6 +211,7 @@ static int load(struct site *site, struct ph_config_source source, bool is_old, 
 static int convert_site(struct run *run, const struct ph_upgrade_config *file)
 {
     const bool is_due = ph_upgrade_is_due(run->state);
+    ph_upgrade_config_report_level(file, run->report);
     PH_TRY(is_due ? as_owner(run, begin) : PH_OK);
     ph_upgrade_config_report(file, run->report);
     PH_TRY(run->report->is_dry_run ? PH_OK : ph_upgrade_config_write(file, run->report, run->err));
@@ -223,6 +225,9 @@ static int convert_site(struct run *run, const struct ph_upgrade_config *file)
 
 static void say_outcome(const struct run *run, const struct ph_upgrade_config *file)
 {
+    if (run->state == PH_UPGRADE_NO_STORE && !is_cassandra(run)) {
+        ph_upgrade_say(run->report, "there is no store in %s", data_dir(run));
+    }
     if (!ph_upgrade_is_due(run->state) && !run->is_old_machine && !file->differs) {
         return;
     }
@@ -271,7 +276,7 @@ static const struct ph_upgrade_report silent = {.each = say_nothing};
 static int begin_copy(const char *directory, unsigned level, struct ph_error *err)
 {
     struct ph_upgrade_sqlite found;
-    PH_TRY(ph_upgrade_sqlite_look(directory, &found, err));
+    PH_TRY(ph_upgrade_sqlite_look(directory, false, &found, err));
     found.origin.level = level;
     return found.state == PH_UPGRADE_NEEDED ? ph_upgrade_sqlite_begin(directory, &found.origin, &silent, err)
                                             : PH_OK;
@@ -287,7 +292,8 @@ int ph_app_upgrade_begin_copy(const char *directory, unsigned level, struct ph_e
     return result;
 }
 
-int ph_app_upgrade_copy(const struct ph_config *config, struct ph_error *err)
+int ph_app_upgrade_copy(const struct ph_config *config, const struct ph_upgrade_report *report,
+                        struct ph_error *err)
 {
     struct run run = {.config = config, .report = &silent, .err = err};
     PH_TRY(look(&run));
@@ -295,6 +301,7 @@ int ph_app_upgrade_copy(const struct ph_config *config, struct ph_error *err)
         return PH_OK;
     }
     PH_TRY(as_owner(&run, begin));
+    run.report = report != NULL ? report : &silent;
     PH_TRY(patiently(&run, convert_rows));
     return patiently(&run, finish);
 }

@@ -19,13 +19,14 @@ struct ph_app_upgrade_request {
 };
 
 /* Converts the store and the configuration file of a site. If the converted file would not load, PROBLEMS is filled as by
- * ph_config_load. PH_EBUSY: another process has a store open that needs converting. */
+ * ph_config_load. PH_EBUSY: another process has a store open that needs converting, and this is no dry run. */
 int ph_app_upgrade(const struct ph_app_upgrade_request *request, struct ph_buf *problems,
                    struct ph_error *err) PH_MUST_USE;
 
 /* Converts the side store of CONFIG (app/cli/side_store.h), unless it is current. Its configuration is unknown, so it counts as the
- * oldest, whose conversion keeps the most mail. */
-int ph_app_upgrade_copy(const struct ph_config *config, struct ph_error *err) PH_MUST_USE;
+ * oldest, whose conversion keeps the most mail. REPORT gets the lines of the steps, and may be NULL. */
+int ph_app_upgrade_copy(const struct ph_config *config, const struct ph_upgrade_report *report,
+                        struct ph_error *err) PH_MUST_USE;
 /* Runs only the stage `begin` for the side store in DIRECTORY, which needs neither its key nor its segments. A caller that knows the
  * LEVEL of its configuration (struct ph_upgrade_origin) records it with this. */
 int ph_app_upgrade_begin_copy(const char *directory, unsigned level, struct ph_error *err) PH_MUST_USE;

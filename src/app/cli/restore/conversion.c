@@ -23,6 +23,11 @@ static void print_change(const char *text, const char *statement, void *ctx)
     }
 }
 
+struct ph_upgrade_report ph_restore_upgrade_report(struct ph_restore_conversion *conversion)
+{
+    return (struct ph_upgrade_report){false, print_change, conversion};
+}
+
 int ph_restore_convert_saved(struct ph_restore_conversion *conversion, const char *generation, json_t *site,
                              struct ph_error *err)
 {
@@ -49,8 +54,8 @@ int ph_restore_convert_saved(struct ph_restore_conversion *conversion, const cha
 void ph_restore_report_saved(struct ph_restore_conversion *conversion)
 {
     if (conversion->saved.differs) {
-        ph_upgrade_config_report(&conversion->saved,
-                                 &(struct ph_upgrade_report){false, print_change, conversion});
+        const struct ph_upgrade_report report = ph_restore_upgrade_report(conversion);
+        ph_upgrade_config_report(&conversion->saved, &report);
     }
 }
 
@@ -58,7 +63,7 @@ void ph_restore_report_saved(struct ph_restore_conversion *conversion)
 static bool is_old_site(const struct ph_restore_conversion *conversion, const char *data_dir)
 {
     struct ph_upgrade_sqlite found;
-    const bool is_known = ph_upgrade_sqlite_look(data_dir, &found, &(struct ph_error){0}) == PH_OK &&
+    const bool is_known = ph_upgrade_sqlite_look(data_dir, true, &found, &(struct ph_error){0}) == PH_OK &&
                           found.state != PH_UPGRADE_NO_STORE;
     return is_known ? ph_upgrade_is_due(found.state) : conversion->is_old;
 }
@@ -66,7 +71,7 @@ static bool is_old_site(const struct ph_restore_conversion *conversion, const ch
 int ph_restore_convert_present(struct ph_restore_conversion *conversion, const char *data_dir,
                                struct ph_error *err)
 {
-    const struct ph_upgrade_report report = {false, print_change, conversion};
+    const struct ph_upgrade_report report = ph_restore_upgrade_report(conversion);
     PH_LOCAL(ph_upgrade_config_fini) struct ph_upgrade_config file = {0};
     PH_TRY(ph_upgrade_config_read(ph_cli_config_path(conversion->call),
                                   data_dir != NULL && is_old_site(conversion, data_dir), &file, err));
@@ -74,6 +79,7 @@ int ph_restore_convert_present(struct ph_restore_conversion *conversion, const c
         return PH_OK;
     }
     PH_TRY(ph_upgrade_config_check_writable(&file, err));
+    ph_upgrade_config_report_level(&file, &report);
     ph_upgrade_config_report(&file, &report);
     return ph_cli_has(conversion->call, PH_CLI_DRY_RUN) ? PH_OK
                                                         : ph_upgrade_config_write(&file, &report, err);

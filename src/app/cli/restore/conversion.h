@@ -14,11 +14,14 @@
 /* Zero-initialize the other members, and call ph_upgrade_config_fini on `saved`. */
 struct ph_restore_conversion {
     const struct ph_cli_call *call;
-    json_t *report; /* gets the member "upgrade" if a file is converted */
+    json_t *report; /* gets the member "upgrade" if a file or the store is converted */
     bool is_old;    /* the generation's format is below ours */
     unsigned level; /* for struct ph_upgrade_origin */
     struct ph_upgrade_config saved;
 };
+
+/* Returns a report that prints the lines `upgrade`, and adds them to that member. It borrows CONVERSION. */
+struct ph_upgrade_report ph_restore_upgrade_report(struct ph_restore_conversion *conversion);
 
 /* Reads the format of GENERATION, and converts the configuration in its SITE, which may be NULL. */
 int ph_restore_convert_saved(struct ph_restore_conversion *conversion, const char *generation, json_t *site,

@@ -28,11 +28,11 @@
 
 /* Opening the store converts it. */
 static int release_store(const struct ph_config *config, const char *target, bool is_copy,
-                         struct ph_error *err)
+                         const struct ph_upgrade_report *report, struct ph_error *err)
 {
     struct ph_side_store side;
     struct ph_error cause = {0};
-    int result = ph_side_store_open(&side, config, target, '\0', err);
+    int result = ph_side_store_open_reporting(&side, config, target, report, err);
     if (result != PH_OK) {
         return result;
     }
@@ -49,7 +49,7 @@ static int release_store(const struct ph_config *config, const char *target, boo
 
 /* With --to there is no configuration, and the release depends on none. */
 int ph_cli_restore_release(const char *target, const char *generation, struct ph_master_key *key,
-                           const struct ph_restore_conversion *conversion, struct ph_error *err)
+                           struct ph_restore_conversion *conversion, struct ph_error *err)
 {
     const bool is_copy = ph_backup_needs_release(target, generation);
     if (!is_copy && !conversion->is_old) {
@@ -62,8 +62,9 @@ int ph_cli_restore_release(const char *target, const char *generation, struct ph
                  ? ph_config_load(&(struct ph_config_source){.path = "/dev/null"}, &defaults, &problems, err)
                  : result;
     if (result == PH_OK) {
+        const struct ph_upgrade_report report = ph_restore_upgrade_report(conversion);
         result = release_store(&(struct ph_config){.root = defaults->root, .master_key = key}, target,
-                               is_copy, err);
+                               is_copy, &report, err);
     }
     return result == PH_OK && is_copy ? ph_backup_note_release(target, generation, err) : result;
 }
@@ -74,7 +75,7 @@ struct filling {
     const struct ph_cli_call *call;
     const struct ph_config *config;
     struct ph_backup_counts *counts;
-    unsigned level; /* as in struct ph_restore_conversion */
+    struct ph_restore_conversion *conversion;
     char *unpacked; /* the temporary store's directory */
     struct ph_side_store side;
     struct ph_cli_pass pass;
@@ -94,12 +95,13 @@ static int unpack(struct filling *f, int data_dir)
         ph_cli_has(f->call, PH_CLI_ACCEPT_INCOMPLETE) ? PH_BACKUP_STORE_ONLY | PH_BACKUP_ACCEPTS_DAMAGE : 0;
     PH_TRY(
         ph_backup_restore(f->call->words[0], f->counts->generation, f->unpacked, flags, f->counts, f->err));
-    return ph_app_upgrade_begin_copy(f->unpacked, f->level, f->err);
+    return ph_app_upgrade_begin_copy(f->unpacked, f->conversion->level, f->err);
 }
 
 static int open_source(struct filling *f)
 {
-    int result = ph_side_store_open(&f->side, f->config, f->unpacked, '\0', f->err);
+    const struct ph_upgrade_report report = ph_restore_upgrade_report(f->conversion);
+    int result = ph_side_store_open_reporting(&f->side, f->config, f->unpacked, &report, f->err);
     if (result != PH_OK) {
         return result;
     }
@@ -168,13 +170,14 @@ static int fill(struct filling *f, int data_dir)
     return result;
 }
 
-int ph_cli_restore_keyspace(const struct ph_cli_call *call, const struct ph_config *config, unsigned level,
-                            struct ph_backup_counts *counts, struct ph_error *err)
+int ph_cli_restore_keyspace(const struct ph_cli_call *call, const struct ph_config *config,
+                            struct ph_restore_conversion *conversion, struct ph_backup_counts *counts,
+                            struct ph_error *err)
 {
     struct filling f = {.call = call,
                         .config = config,
                         .counts = counts,
-                        .level = level,
+                        .conversion = conversion,
                         .unpacked = ph_layers_path(config, "unpacked-backup"),
                         .err = err};
     ph_cli_pass_init(&f.pass, call);

@@ -10,12 +10,13 @@
 /* Finishes ph_backup_restore of GENERATION into TARGET, if that was a copy or of another format. It can be repeated after an
  * interruption. KEY is the generation's, or NULL. */
 int ph_cli_restore_release(const char *target, const char *generation, struct ph_master_key *key,
-                           const struct ph_restore_conversion *conversion, struct ph_error *err) PH_MUST_USE;
+                           struct ph_restore_conversion *conversion, struct ph_error *err) PH_MUST_USE;
 
 /* Copies COUNTS->generation into the empty keyspace of CONFIG, whose data_dir must exist, and fills COUNTS. It can be repeated
  * after an interruption. PH_ECONFLICT: the keyspace holds other data. PH_EINVALID: messages could not be copied. */
-int ph_cli_restore_keyspace(const struct ph_cli_call *call, const struct ph_config *config, unsigned level,
-                            struct ph_backup_counts *counts, struct ph_error *err) PH_MUST_USE;
+int ph_cli_restore_keyspace(const struct ph_cli_call *call, const struct ph_config *config,
+                            struct ph_restore_conversion *conversion, struct ph_backup_counts *counts,
+                            struct ph_error *err) PH_MUST_USE;
 
 /* Adds the members copy, engine and selection of the generation to REPORT. Without --json it also warns of what they mean for the
  * restored store. */

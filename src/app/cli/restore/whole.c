@@ -487,7 +487,7 @@ static int restore_cassandra(struct restore *r)
     if (!r->is_dry_run) {
         struct ph_config config = *r->config;
         config.side_key = r->key.master;
-        PH_TRY(ph_cli_restore_keyspace(r->call, &config, r->conversion.level, &r->counts, &r->err));
+        PH_TRY(ph_cli_restore_keyspace(r->call, &config, &r->conversion, &r->counts, &r->err));
     }
     ph_restore_warn_of_unknown_access(r->report);
     return restore_site(r, false);
