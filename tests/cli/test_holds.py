@@ -168,15 +168,16 @@ def test_a_forced_restore_names_the_holds_that_it_drops(stack, tmp_path, ending,
     dropped = [{"id": place(site, name, reason), "name": name, "reason": reason} for name, reason in [(DOMAIN, "audit"), (CY, "case 2")]]
     getattr(site.server, ending)()
     before = tree(site.server.data_dir), tree(backup)
-    result = site.server.cli("restore", backup, "--force", "--dry-run")
+    dropping = ["restore", backup, "--force", "--no-keep-revocations"]
+    result = site.server.cli(*dropping, "--dry-run")
     assert f"{dropped[1]['id']} on {CY}: case 2" in result.stdout.decode() and b"lacks 2 of the present legal holds" in result.stderr
-    unconfigured = site.json("restore", backup, "--force", "--dry-run", "--to", site.server.data_dir)["dropped_holds"]
+    unconfigured = site.json(*dropping, "--dry-run", "--to", site.server.data_dir)["dropped_holds"]
     assert unconfigured == dropped
     assert (tree(site.server.data_dir), tree(backup)) == before
-    assert site.json("restore", backup, "--force")["dropped_holds"] == dropped
+    assert site.json(*dropping)["dropped_holds"] == dropped
     assert [hold["id"] for hold in site.json("hold", "list")] == [kept]
-    assert site.json("restore", backup, "--force", "--dry-run")["dropped_holds"] == dropped  # the store before the last has them
-    assert site.json("restore", backup, "--force", "--keep-revocations")["dropped_holds"] == []
+    assert site.json(*dropping, "--dry-run")["dropped_holds"] == dropped  # the store before the last has them
+    assert site.json("restore", backup, "--force")["dropped_holds"] == []
     assert len(site.json("hold", "list")) == 3
 
 

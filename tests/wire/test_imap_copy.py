@@ -26,7 +26,8 @@ SMALL = b"From: a@example.net\r\nSubject: keep me\r\n\r\nHello.\r\n"
 # Incompressible, so that it takes several chunks on Cassandra.
 LARGE = b"Subject: large\r\n\r\n" + base64.encodebytes(random.Random(1).randbytes(400_000)).replace(b"\n", b"\r\n")
 BODILESS = b"Subject: no body\r\n\r\n"
-SETTINGS = {"quota": {"warnings": []}}  # a warning is a message too
+# A warning is a message too, and a vault would keep the content of expunged messages.
+SETTINGS = {"quota": {"warnings": []}, "vault": {"days": 0}}
 
 
 class Store:

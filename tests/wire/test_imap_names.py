@@ -72,12 +72,16 @@ def test_every_command_takes_every_spelling_and_answers_in_it(site, enabled):
             else:
                 assert "OLDNAME" not in str(lines)
 
+        def new_spelling(stored, spell):
+            """A client that gets no OLDNAME must write a new name as it is stored."""
+            return spell() if enabled == b"IMAP4rev2" else stored
+
         for number in range(0, 24, 2):
             stored, spell = generated_name(rng, number)
             scope = rng.choice([b"mailboxes", b"subtree"])
             watcher.ask(b"NOTIFY SET (" + scope + b" %s (MessageNew MessageExpunge))", spell())
             for command in (b"CREATE %s", b"APPEND %s {3+}\r\na\r\n", b"EXAMINE %s", b"SELECT %s"):
-                given = spell()
+                given = new_spelling(stored, spell) if command == b"CREATE %s" else spell()
                 assert_old_name(client.ask(command, given), stored, given)
             while watcher.read_response().words[1:3] != [b"STATUS", watcher.coded(stored)]:
                 pass
@@ -103,7 +107,7 @@ def test_every_command_takes_every_spelling_and_answers_in_it(site, enabled):
             client.ask(b"DELETEACL %s bo", spell())
             client.ask(b"UNSUBSCRIBE %s", spell())
             renamed, respell = generated_name(rng, number + 1)
-            given = respell()
+            given = new_spelling(renamed, respell)
             assert_old_name(client.ask(b"RENAME %s %s", spell(), given), renamed, given)
             client.ask(b"DELETE %s", respell())
             assert (list(client.attributes()), client.attributes(b"LSUB")) == (["INBOX"], {})

@@ -892,7 +892,7 @@ def test_recipients_without_end(jmap, user):
     submission = {"emailId": email, "identityId": "self"}
     crowd = {"mailFrom": {"email": user}, "rcptTo": [{"email": f"{i}@example.org"} for i in range(50000)]}
     refused = jmap.call("EmailSubmission/set", create={"s": {**submission, "envelope": crowd}})["notCreated"]["s"]
-    assert (refused["type"], refused["maxRecipients"]) == ("tooManyRecipients", 100)
+    assert (refused["type"], refused["maxRecipients"]) == ("tooManyRecipients", 1000)
     # To oneself once, and the same request sees it.
     answers = jmap.many(("Email/query", {}), ("EmailSubmission/set", {"create": {"s": submission}}), ("Email/query", {}))
     assert len(answers[0][1]["ids"]) == 1 and len(answers[2][1]["ids"]) == 2, answers

@@ -144,6 +144,8 @@ def test_a_subscription_is_of_who_made_it(servers, jmap, friend, user):
         return [there(jmap, friend, "Mailbox/get", ids=None)["list"][0]["isSubscribed"],
                 friend.call("Mailbox/get", ids=[friend.both])["list"][0]["isSubscribed"]]
 
+    assert subscribed() == [True, True]  # what an administrator grants starts subscribed
+    assert there(jmap, friend, "Mailbox/set", update={friend.both: {"isSubscribed": False}})["updated"]
     assert subscribed() == [False, True]
     assert there(jmap, friend, "Mailbox/set", update={friend.both: {"isSubscribed": True}})["updated"]
     friend.call("Mailbox/set", update={friend.both: {"isSubscribed": False}})
