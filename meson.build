@@ -282,7 +282,7 @@ else
     endforeach
     executable(
       'posthouse-without-cassandra',
-      [main_source, 'src/app/storage/cassandra_absent.c'],
+      [main_source, 'src/app/storage/cassandra_absent.c', 'src/upgrade/values_absent.c'],
       include_directories: include,
       link_args: layer_paths,
       link_depends: layer_libraries,

@@ -16,7 +16,8 @@ sources += files('indexes.c')
 sources += with_cassandra ? files('cassandra.c') : []
 
 # Accounts and the queue.
-sources += files('accounts.c', 'queue.c', 'values.c', 'values_cassandra.c', 'values_sqlite.c')
+sources += files('accounts.c', 'queue.c', 'values.c', 'values_sqlite.c')
+sources += with_cassandra ? files('values_cassandra.c') : files('values_absent.c')
 contract_tests += files('values_contract_test.c')
 
 # Mailboxes and messages.

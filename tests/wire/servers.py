@@ -34,7 +34,7 @@ SERVERS = {
     "impatient": ({"limits": {"errors": 3}}, {}),
     "delayed": ({"pop3": {"login_delay_seconds": 3600, "expire_days": 30}}, {}),
     "narrow": ({"auth": {"hash_threads": 1, "hash_queue": 2, "argon2_memory_kib": 65536, "argon2_passes": 4}}, {}),
-    "locked": ({"auth": {"failures": 3}}, {}),
+    "locked": ({"auth": {"failures": 3, "failing_users_per_address": 0}}, {}),
     "quick-handshake": ({"workers": {"tls_handshake_seconds": 1}}, {}),
     "spacious": ({"limits": {"unauthenticated_per_address": 0, "connections_per_user": 0}}, {}),
     "crowded": ({"limits": {"connections_per_address": 3}}, {}),

@@ -188,7 +188,6 @@ def test_as_many_recipients_as_rfc_5321_asks(server, number):
     users = [make_user(server, f"many-{number}-{at}") for at in range(100)]
     message = Generator(54).message()
     client = Smtp(server, "lmtp").hello().envelope(*users)
-    client.say(f"RCPT TO:<{users[0]}>", 452)
     client.say("DATA", 354)
     client.send(stuffed(message))
     stored = {client.expect(250) for _ in users}

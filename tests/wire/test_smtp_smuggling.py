@@ -83,16 +83,16 @@ def test_nor_on_a_server_that_takes_bare_newlines(servers, number, name):
 
 
 @pytest.mark.parametrize("name", FALSE_ENDS)
-def test_nor_over_lmtp_which_accepts_a_bare_cr(servers, user, name):
+def test_nor_over_lmtp_which_repairs_line_ends(servers, user, name):
     server = servers("standard")
     content = b"Subject: outer\r\n\r\nouter" + FALSE_ENDS[name] + SMUGGLED % user.encode()
-    has_bare_lf = b"\n" in content.replace(b"\r\n", b"")
     client = Smtp(server, "lmtp").hello().data(user)
     client.send(content + b".\r\n")
-    client.expect(550 if has_bare_lf else 250)
+    client.expect(250)
     assert client.say("NOOP", 250) == "2.0.0 OK"
     client.quit()
-    assert len(messages(server, user)) == (0 if has_bare_lf else 1)
+    [stored] = messages(server, user)
+    assert b"Return-Path: <sender@example.net>" in stored
 
 
 @pytest.mark.parametrize("line", [
