@@ -33,7 +33,7 @@ def port(listener):
 def relaying(relay, **sandbox):
     """The server is not started yet."""
     outbound = {"mode": "relay", "relay_host": f"127.0.0.1:{port(relay)}", "relay_tls": "none"}
-    settings = {"outbound": outbound, "sandbox": sandbox}
+    settings = {"outbound": outbound, "sandbox": {"connect_ports": []} | sandbox}
     server = Store(settings=SETTINGS | settings)
     try:
         yield server.add_alice()
@@ -107,7 +107,7 @@ def test_another_port_can_be_allowed(peers, way):
 def test_the_blocked_port_of_an_ocsp_responder_is_named(peers, tmp_path):
     ca = root_ca(tmp_path)
     listeners = [tls_listener("imap", **rule(ca), client_ocsp="hard-fail")]
-    with contextlib.closing(Store(SETTINGS, listeners)) as server:
+    with contextlib.closing(Store(SETTINGS | {"sandbox": {"connect_ports": []}}, listeners)) as server:
         start(server)
         holder = ca.issue("staff", responder=f"http://127.0.0.1:{port(peers[1])}/")
         assert f"port {port(peers[1])}: add it to sandbox.connect_ports" in verdict(server, "imap", holder)

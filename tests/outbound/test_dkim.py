@@ -66,7 +66,7 @@ def sink(make_sink):
 @pytest.fixture
 def server(make_sender, sink, dns):
     dns.publish(HOST)
-    return make_sender(relay=sink.address, dns=dns)
+    return make_sender(relay=sink.address, dns=dns, smtp={"check_from_header": False})  # awkward From fields are signed too
 
 
 @pytest.mark.asan

@@ -366,7 +366,7 @@ def test_a_broken_milter_defers_mail(make_milter, filtered):
 
 
 @pytest.mark.parametrize(("action", "code", "stored"), [("tempfail", 451, (0, 0)), ("reject", 550, (0, 0)),
-                                                        ("accept", None, (1, 0)), ("quarantine", None, (0, 1))])  # fmt: skip
+                                                        ("accept", None, (1, 0)), ("quarantine", None, (0, 0))])  # fmt: skip
 def test_the_default_action_applies_to_an_unreachable_milter(make_milter, filtered, action, code, stored):
     milter = make_milter()
     milter.close()
@@ -374,6 +374,7 @@ def test_the_default_action_applies_to_an_unreachable_milter(make_milter, filter
     found = refusal(server)
     assert (found and found[1]) == code
     assert (len(inbox(server)), len(messages_in(server, "Junk"))) == stored
+    assert len(queued(server, "--state", "quarantined")) == (action == "quarantine")
     assert "cannot connect" in server.events("milter-failed")[0]["reason"]
 
 

@@ -44,6 +44,8 @@ TURNED_OFF = {
     # Both would query the machine's DNS: for a client's address, and for the records that the mail about problems reports.
     "sender_auth": {"spf": False, "dkim": False, "dmarc": False, "trusted_networks": []},
     "problems": {"mail_to": [], "mail_customers": False},
+    # Tests start peers on free ports while the server runs. cli/test_sandbox_ports.py has the default.
+    "sandbox": {"connect_ports": ["any"]},
     # The same tests run on a keyspace that is shared with James, which needs ".". They compare whole lists of mailboxes.
     "mailboxes": {"separator": ".", "defaults": []},
 }

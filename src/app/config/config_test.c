@@ -118,7 +118,7 @@ static void test_a_file_with_everything(void **state)
                     "data_dir: /srv/mail\n"
                     "log: {format: json, level: debug}\n"
                     "listeners:\n"
-                    "  - &first {protocol: smtp, address: '127.0.0.1:25'}\n"
+                    "  - &first {protocol: smtp, address: '127.0.0.1:0'}\n"
                     "  - {protocol: pop3, address: '[::1]:995', tls: implicit}\n"
                     "  - protocol: lmtp\n"
                     "    address: unix:/run/lmtp.sock\n"
@@ -152,7 +152,7 @@ static void test_a_file_with_everything(void **state)
     assert_string_equal(root->listeners[2].address, "unix:/run/lmtp.sock");
     assert_true(root->listeners[2].proxy_protocol);
     assert_string_equal(root->listeners[2].mode, "0600");
-    assert_string_equal(root->listeners[3].address, "127.0.0.1:25");
+    assert_string_equal(root->listeners[3].address, "127.0.0.1:0");
     assert_int_equal(root->tls.certificates_count, 2);
     assert_string_equal(root->tls.certificates[1].key, "/b.key");
     assert_int_equal(root->tls.min_version, PH_CONFIG_TLS_1_3);

@@ -116,7 +116,8 @@ static void write_config(void)
     file = fopen(config_path, "w");
     fprintf(
         file,
-        "hostname: mx.example.org\ndata_dir: %s/data\nlog: {level: error}\nsandbox: {landlock: false, seccomp: 'off'}\n",
+        "hostname: mx.example.org\ndata_dir: %s/data\nlog: {level: error}\nsandbox: {landlock: false, seccomp: 'off'}\n"
+        "sender_auth: {spf: false, dkim: false, dmarc: false}\nproblems: {mail_to: [], mail_customers: false}\n", /* no DNS */
         directory);
     fprintf(file, "tls: {certificates: [{certificate: %s/tls.pem, key: %s/tls.pem}]}\n", directory,
             directory);

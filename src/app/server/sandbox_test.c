@@ -173,10 +173,11 @@ static int try_outbound_mode(const char *directory, const char *mode, bool sends
     snprintf(path, sizeof path, "%s/etc/file", directory);
     FILE *file = fopen(path, "we");
     CHECK(file != NULL);
-    fprintf(file,
-            "hostname: mx.example.org\ndata_dir: %s/data\n"
-            "outbound: {mode: \"%s\", relay_host: relay.example.net, ca_file: %s/outside/file}\n",
-            directory, mode, directory);
+    fprintf(
+        file,
+        "hostname: mx.example.org\ndata_dir: %s/data\nsender_auth: {spf: false, dkim: false, dmarc: false}\n"
+        "outbound: {mode: \"%s\", relay_host: relay.example.net, ca_file: %s/outside/file}\n",
+        directory, mode, directory);
     CHECK(fclose(file) == 0);
     struct ph_buf problems = PH_BUF(PH_CONFIG_PROBLEMS_MAX);
     struct ph_config *config = NULL;
