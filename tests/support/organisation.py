@@ -497,7 +497,7 @@ class Organisation:
         self.check_other_entries()
         for person, address, password, token in self.credentials:
             outcome = logins.with_token(self.site.server, "imap", token) if token else self.site.login(address, password)
-            is_allowed = person.address == address and not person.is_suspended
+            is_allowed = (person.address == address or self.aliases.get(address) is person) and not person.is_suspended
             assert outcome == logins.DENIED or (outcome == logins.OK and is_allowed), f"a credential of {person.number} for {address}"
 
     def run(self, steps, without=()):
