@@ -180,7 +180,7 @@ def test_an_error_does_not_wait_for_the_speculative_attempt(relayed, user):
 def test_a_uid_assignment_that_times_out_is_repeated_once(relayed, user):
     """Paxos times out when two servers compete for a mailbox while a replica is stalled."""
     relayed.server.deliver(b"Subject: tea\r\n\r\nAssam\r\n", user)
-    relayed.relay.hold(r"fullContentOctets = 0 .* IF modSeq", cql_relay.write_timeout())
+    relayed.relay.hold(r"save_date = \? .* IF modSeq", cql_relay.write_timeout())
     with Client(relayed.server.address("imap"), user, PASSWORD) as imap:
         imap.select(b"INBOX")
         assert imap.search(b"UID SEARCH ALL") == [1]
@@ -202,7 +202,7 @@ def test_a_uid_assignment_is_repeated_as_long_as_another_server_wins(relayed, us
         return cql_relay.write_timeout()
 
     relayed.server.deliver(b"Subject: tea\r\n\r\nAssam\r\n", user)
-    with (relayed.relay.failing(r"fullContentOctets = 0 .* IF modSeq", compete),
+    with (relayed.relay.failing(r"save_date = \? .* IF modSeq", compete),
           Client(relayed.server.address("imap"), user, PASSWORD) as imap):
         imap.select(b"INBOX")
         assert imap.search(b"UID SEARCH ALL") == [1, 2]
