@@ -98,6 +98,8 @@ def test_a_keyspace_is_converted_backed_up_and_restored(stack, session, kept_key
     backup(embedded, tmp_path / "embedded")
     forget(session, keyspace)
     use_key(plain, key)
+    assert "has data, but no recorded format" in refusal(plain, *CREATE)
+    session.execute(f"TRUNCATE {name_of(keyspace)}.secret", timeout=60)  # like a keyspace that only James has used
     assert "already has mail" in refusal(plain, *CREATE)
 
     empty = stack.enter_context(kept_keyspaces.maker())(profile="deferred")
