@@ -134,7 +134,7 @@ class Run:
         if result["messages"] != messages:
             raise RuntimeError(f"{server.name}, {work.name}: {result['messages']} messages instead of {messages}")
         rate = messages / max(result["seconds"], 0.001)
-        return {self.settings.meter.key: cost / messages, "rate": rate, "bytes": result["bytes"] / messages}
+        return {self.settings.meter.key: cost / messages, "rate": rate, "bytes": result["octets"] / messages}
 
     def measure_logins(self, server: Any) -> None:
         """Both Posthouse and Dovecot have the same Argon2id hash for these users."""

@@ -3,6 +3,7 @@
 
 import pytest
 
+from any_author import ANY_AUTHOR
 from support.account import SENDER
 from support.generator import Generator, edge_messages
 from support.messages import real_messages
@@ -39,7 +40,8 @@ def send(account, message, directory, protocol="smtp", tls="none", login=False):
 
 @pytest.mark.parametrize("tls", ["none", "starttls", "implicit"])
 @pytest.mark.parametrize("protocol", ["smtp", "submission"])
-def test_sends(account, tmp_path, protocol, tls):
+def test_sends(make_server, make_account, tmp_path, protocol, tls):
+    account = make_account(on=make_server(settings=ANY_AUTHOR))
     messages = list(edge_messages().values()) + Generator(11).messages(10)
     for message in messages:
         send(account, message, tmp_path, protocol, tls, login=protocol == "submission")

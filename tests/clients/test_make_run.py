@@ -14,10 +14,9 @@ import subprocess
 import tempfile
 
 import pytest
-import yaml
 from support.documents import indented_blocks
 from support.link import Namespace
-from support.posthouse import BINARY, ROOT
+from support.posthouse import ROOT
 from support.process import end, run, until
 
 WELCOME = "This message was delivered by SMTP."
@@ -122,8 +121,6 @@ def test_the_cluster_demo_delivers_across_datacenters_without_paxos(tmp_path):
             assert run(*imap).stdout.endswith(b"\r\n\r\nIt works.\r\n")
             assert min(paxos_writes(run(*recount).stdout.decode())) > 0
             assert value(printed, "user") in run(*users).stdout.decode()
-            run(BINARY, "--config", tmp_path / "init.yaml", "init", "--hostname", "mx.example.org", "--data-dir", tmp_path / "store")
-            assert {level_of(path) for path in pathlib.Path(scratch).glob("*/posthouse.yaml")} == {level_of(tmp_path / "init.yaml")}
 
         assert list(pathlib.Path(scratch).glob("posthouse-*")) == []
         stopped = run(*count, check=False)

@@ -3,6 +3,7 @@
 
 import pytest
 
+from any_author import ANY_AUTHOR
 from support.account import SENDER, Account
 from support.generator import Generator, edge_messages
 from support.messages import well_formed_messages
@@ -28,7 +29,8 @@ def msmtp(account, directory, message, protocol="submission", tls="starttls", au
 
 @pytest.mark.parametrize("tls", ["none", "starttls", "implicit"])
 @pytest.mark.parametrize("auth", ["scram-sha-256", "plain", "login"])
-def test_submission(account, tmp_path, auth, tls):
+def test_submission(make_server, make_account, tmp_path, auth, tls):
+    account = make_account(on=make_server(settings=ANY_AUTHOR))
     messages = [*Generator(71).messages(3), edge_messages()["dots"]]
     for message in messages:
         msmtp(account, tmp_path, message, tls=tls, auth=auth)

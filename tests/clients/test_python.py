@@ -11,6 +11,7 @@ import threading
 
 import pytest
 
+from any_author import ANY_AUTHOR
 from support.account import SENDER, retrieve
 from support.generator import Generator, edge_messages
 from support.messages import real_messages
@@ -69,7 +70,9 @@ def test_trace_fields_name_the_envelope(server, account):
 
 @pytest.mark.parametrize("tls", ["starttls", "implicit"])
 @pytest.mark.parametrize("mechanism", ["plain", "login"])
-def test_submission_with_authentication(server, account, tls, mechanism):
+def test_submission_with_authentication(make_server, make_account, tls, mechanism):
+    server = make_server(settings=ANY_AUTHOR)
+    account = make_account(on=server)
     messages = list(edge_messages().values())
     with smtp(server, "submission", tls) as client:
         if tls == "starttls":

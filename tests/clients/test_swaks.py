@@ -3,6 +3,7 @@
 
 import pytest
 
+from any_author import ANY_AUTHOR
 from support.account import SENDER
 from support.generator import Generator, edge_messages
 from support.octets import stuffed
@@ -51,7 +52,8 @@ def test_delivers(account, tmp_path, way):
 
 @pytest.mark.parametrize("tls", ["starttls", "implicit"])
 @pytest.mark.parametrize("mechanism", ["PLAIN", "LOGIN"])
-def test_submission(account, tmp_path, mechanism, tls):
+def test_submission(make_server, make_account, tmp_path, mechanism, tls):
+    account = make_account(on=make_server(settings=ANY_AUTHOR))
     words = verified(account, "--tls" if tls == "starttls" else "--tls-on-connect") + login(account, mechanism)
     messages = Generator(62).messages(2)
     for message in messages:

@@ -465,7 +465,8 @@ def sends_to_itself(account, tls="none", headless=True, say=print):
     # With a date, so that the server has nothing to add to what is submitted.
     dated = [b"Date: Sun, 22 Nov 2026 12:00:00 +0000\r\n" + edge_messages()[name]
              for name in ("dots", "lone-dots", "empty-body", "no-final-newline", "line-of-998")]
-    messages = dated + Generator(97).messages(5)
+    author = re.compile(rb"(?m)^(From|Sender): .*\n(?:[ \t].*\n)*")  # the server accepts only the user's own address there
+    messages = [author.sub(rb"\1: %s\r\n" % account.user.encode(), message) for message in dated + Generator(97).messages(5)]
     with profile_of(account, tls, leave_on_server=True) as profile:
         with Thunderbird(profile, headless) as thunderbird:
             thunderbird.store_password()

@@ -62,6 +62,7 @@ def test_damage_is_named_and_stops_pruning_until_the_message_is_gone(site, later
     assert_restores(directory, account, MESSAGES[:1], "--generation", good)
 
     server.cli("message", "delete", account.user, named["message"])
+    server.cli("deleted", "purge", account.user, "--days", "0")
     assert back_up(server, directory, "--keep", 1)["removed"] == 3
     assert FAILURE not in backup_metrics(server)
     assert back_up(server, directory, "--verify")["records"] >= later

@@ -5,7 +5,6 @@ import contextlib
 import fcntl
 import os
 import random
-import shutil
 import subprocess
 import threading
 
@@ -121,9 +120,7 @@ def test_a_power_loss_during_an_erasure_loses_nothing():
         for number in range(POWER_CUTS):
             chance = random.Random(number)
             end = chance.choice(moments[0 if number == 0 else 1 + number % 3])
-            shutil.rmtree(server.data_dir)
-            server.data_dir.mkdir(mode=0o700)
-            written.state(end, chance, server.data_dir)
+            server.lose_power(written, end, chance)
             if end == ended:
                 site.assert_erased(server.data_dir)
             Server.start(server)

@@ -39,6 +39,14 @@ class WatchedServer(posthouse.Server):
             for name in names:
                 del os.environ[name]
 
+    def lose_power(self, written, end, chance):
+        """Replaces the data directory with one that a power cut at `end` of the journal may have left."""
+        shutil.rmtree(self.data_dir)
+        self.data_dir.mkdir(mode=0o700)
+        written.state(end, chance, self.data_dir)
+        # The journal does not cover this file, so it describes a later state of the store.
+        self.config_path.with_suffix(".yaml.store-id").unlink(missing_ok=True)
+
 
 @dataclasses.dataclass
 class Run:
@@ -61,9 +69,7 @@ class Run:
         assert judged > cuts, "nothing had been acknowledged before the cuts"
 
     def look_at_disk(self, written, number, end):
-        shutil.rmtree(self.server.data_dir)
-        self.server.data_dir.mkdir(mode=0o700)
-        written.state(end, random.Random(number), self.server.data_dir)
+        self.server.lose_power(written, end, random.Random(number))
         try:
             posthouse.Server.start(self.server)
             self.ledger.check(until=end, settle=False)
@@ -128,9 +134,7 @@ def test_the_old_key_works_throughout_a_rotation_and_the_new_one_after_it(tmp_pa
         cuts = [(record.end, old) for record in written.records if begun < record.end <= done]
         assert cuts
         for number, (end, key) in enumerate([*cuts, *[(done, new)] * 5]):
-            shutil.rmtree(server.data_dir)
-            server.data_dir.mkdir(mode=0o700)
-            written.state(end, random.Random(number), server.data_dir)
+            server.lose_power(written, end, random.Random(number))
             use_key(server, key)
             assert server.cli("domain", "list").stdout == b"example.org\n"
 

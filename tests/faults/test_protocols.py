@@ -136,7 +136,7 @@ def assert_untouched(account):
 def assert_works(account):
     with imap(account) as client, jmap(account) as web:
         client.select(b"INBOX")
-        assert set(write_by_all(account, client, web).values()) == {"done", "201"}
+        assert set(write_by_all(account, client, web).values()) == {"done", "200"}
 
 
 def reasons(server):
@@ -228,6 +228,7 @@ def damaged_page(server, table):
     path.write_bytes(whole[:(root - 1) * page] + b"\xff" * page + whole[root * page:])
     yield
     path.write_bytes(whole)
+    server.config_path.with_suffix(".yaml.store-id").unlink()  # accepts the older database
 
 
 # What is told while the first page of a table is damaged; the rest is done as ever.

@@ -7,7 +7,6 @@ import contextlib
 import os
 import poplib
 import random
-import shutil
 import smtplib
 import socket
 import statistics
@@ -95,9 +94,7 @@ class PowerRun:
             self.check_cut(written, number, random.Random(number).choice(ends))
 
     def check_cut(self, written, number, end):
-        shutil.rmtree(self.server.data_dir)
-        self.server.data_dir.mkdir(mode=0o700)
-        written.state(end, random.Random(number), self.server.data_dir)
+        self.server.lose_power(written, end, random.Random(number))
         self.relay.crashes += 1
         try:
             posthouse.Server.start(self.server)
