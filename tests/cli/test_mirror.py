@@ -321,6 +321,7 @@ def test_it_keeps_its_copy_if_the_primary_is_another_store(stack):
     primary, mirror = following(stack)
     wanted = messages(mirror)
     primary.stop()
+    (primary.directory / "posthouse.yaml.store-id").unlink()
     primary.config["data_dir"] = str(primary.directory / "new")
     primary.write_config()
     primary.start()

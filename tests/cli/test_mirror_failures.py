@@ -13,9 +13,10 @@ import pytest
 
 from support.account import Account
 from support.mirror import Machine, Relay, pair, queue_one, relaying
+from support.posthouse import BINARY
 from support.problems import assert_cleared, assert_reported
 from support.process import until
-from support.releases import release_binary
+from support.releases import THIRD, release_binary
 from support.small_disk import SmallDisk
 from support.store_migration import ALICE, BOB, DOMAIN, PASSWORD, imap, letter
 
@@ -34,9 +35,9 @@ def database(machine):
     return contextlib.closing(sqlite3.connect(machine.data_dir / "posthouse.db"))
 
 
-def machines(stack):
+def machines(stack, binary=BINARY):
     """Returns a primary with two users, its mirror, the relay between them, and alice's app password."""
-    primary, mirror = (stack.enter_context(contextlib.closing(Machine())) for _ in range(2))
+    primary, mirror = (stack.enter_context(contextlib.closing(Machine(binary=binary))) for _ in range(2))
     primary.write_config()
     relay = stack.enter_context(contextlib.closing(Relay(primary, mirror)))
     mirror.token_path.write_bytes(primary.start().cli("token", "create", "standby", "--scope", "mirror").stdout)
@@ -116,10 +117,12 @@ def states_of_a_pass(mirror, relay, directory, at_request=lambda kind: None):
     return list(states.values())
 
 
-def promoted(stack, state):
+def promoted(stack, state, is_old=False):
     """Returns a server of this version on STATE, and the warnings of its promotion."""
     server = stack.enter_context(contextlib.closing(Machine()))
     shutil.copytree(state, server.data_dir, dirs_exist_ok=True)
+    if is_old:
+        server.cli("schema", "upgrade")
     closed = stack.enter_context(socket.socket())
     closed.bind(("127.0.0.1", 0))
     server.point_at(closed.getsockname()[1])
@@ -147,9 +150,16 @@ def mail_of(server, user, password):
 FIRST_MAIL = ["first1", "first2", "first3", "team"]
 
 
+def is_user(server, address):
+    return any(item["user"] == address for item in server.json("user", "list"))
+
+
 def assert_one_account_each(server, app_password, may_be_removed=False):
     found = [mail_of(server, user, password) for user in (ALICE, ALICIA) for password in (PASSWORD, app_password)]
-    assert found in ([FIRST_MAIL, FIRST_MAIL, None, None], [None, None, FIRST_MAIL, FIRST_MAIL]) or (may_be_removed and found == [None] * 4)
+    allowed = [[FIRST_MAIL, FIRST_MAIL, None, None], [None, None, FIRST_MAIL, FIRST_MAIL]]
+    if not is_user(server, ALICE):
+        allowed.append([FIRST_MAIL] * 4)  # the old address logs in as an alias
+    assert found in allowed or (may_be_removed and found == [None] * 4)
     assert mail_of(server, ALICE, SECOND_PASSWORD) in (None, [], ["second"])
     server.cli("check")
 
@@ -247,15 +257,15 @@ def test_a_primary_that_keeps_removing_users_is_copied(stack):
 @pytest.mark.long
 @pytest.mark.parametrize("change", [rename, rename_and_add, remove_and_add, move_and_recreate])
 def test_a_copy_that_a_release_left_half_written_is_settled(stack, tmp_path, change):
-    primary, mirror, relay, app_password = machines(stack, "mirror")
+    primary, mirror, relay, app_password = machines(stack, release_binary(THIRD))
     change(primary)
     for state in states_of_a_pass(mirror, relay, tmp_path):
-        server, warnings = promoted(stack, state)
+        server, warnings = promoted(stack, state, is_old=True)
         found = [mail_of(server, user, password) for user in (ALICE, ALICIA) for password in (PASSWORD, app_password)]
         assert not any("second" in mail for mail in found if mail is not None), warnings
         assert mail_of(server, ALICE, SECOND_PASSWORD) in (None, [], ["second"])
         if change is rename:
-            assert (found[0] is None) != (found[2] is None), warnings
+            assert (found[0] is not None and is_user(server, ALICE)) != (found[2] is not None), warnings
         if change is rename_and_add:
             with database(server) as db:
                 assert db.execute("SELECT count(*) FROM messageIdTable").fetchone()[0] in (len(FIRST_MAIL), len(FIRST_MAIL) + 1)
@@ -310,6 +320,7 @@ def swap_data(primary, other):
     primary.data_dir.rename(other.with_name("swap"))
     other.rename(primary.data_dir)
     other.with_name("swap").rename(other)
+    (primary.directory / "posthouse.yaml.store-id").unlink()  # with it, the server would refuse a store that it did not use last
 
 
 @pytest.mark.parametrize("has_noticed", [True, False])

@@ -134,6 +134,7 @@ def test_failing_notices_are_a_problem_until_one_is_sent(make):
 @pytest.mark.problem("SEGMENT_KEPT")
 def test_a_kept_segment_is_a_problem_until_its_count_is_repaired():
     settings = SETTINGS | {"store": {"segment_bytes": 1 << 20, "compact_interval_seconds": 1}}
+    settings["vault"] = {"days": 0}  # the vault would keep the segment in use
     with contextlib.closing(Store(settings=settings)) as store:
         store.add_alice()
         for _ in range(3):

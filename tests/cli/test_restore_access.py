@@ -22,6 +22,7 @@ from support.site import DOMAIN, PASSWORD, Site
 ANN, BOB, CY, DEE, EVE, FAY, GUS = (f"{name}@{DOMAIN}" for name in ("ann", "bob", "cy", "dee", "eve", "fay", "gus"))
 NEW_PASSWORD = "another long password"
 KEEP = "--keep-revocations"
+UNDO = "--no-keep-revocations"
 MAIL = "--keep-newer-mail"
 
 
@@ -117,13 +118,13 @@ def test_a_restore_names_all_access_that_it_gives_back(site):
     phone, expected = grant_and_revoke(site)
     site.server.stop()
     before = tree(site.server.data_dir)
-    assert entries(restore(site, "--dry-run")) == expected
-    result = site.server.cli("restore", site.backups / "all", "--force", "--dry-run")
+    assert entries(restore(site, "--dry-run", UNDO)) == expected
+    result = site.server.cli("restore", site.backups / "all", "--force", "--dry-run", UNDO)
     assert b"undoes        token ci: revoked\n" in result.stdout
     assert b"undoes 21 changes of access" in result.stderr
     assert entries(restore(site, "--dry-run", KEEP, MAIL)) == expected
     assert tree(site.server.data_dir) == before
-    report = restore(site)
+    report = restore(site, UNDO)
     assert entries(report) == expected
     assert report["access_is_complete"]
     assert works(site, ANN, phone)
@@ -138,7 +139,7 @@ def test_a_restore_names_all_access_that_it_gives_back(site):
 
 @pytest.mark.asan
 @pytest.mark.parametrize("is_encrypted", [False, True])
-def test_revocations_are_kept_by_default_from_level_3(stack, tmp_path, is_encrypted):
+def test_revocations_are_kept_by_default(stack, tmp_path, is_encrypted):
     with contextlib.closing(Store()) as other:
         other.cli("key", "generate", tmp_path / "key")
     site = Site(stack, {"store": {"encryption_key_file": str(tmp_path / "key")}} if is_encrypted else {})
@@ -150,7 +151,7 @@ def test_revocations_are_kept_by_default_from_level_3(stack, tmp_path, is_encryp
         return [{name: shown[name] for name in members} for shown in (site.json("user", "show", one) for one in (ANN, CY, DEE, EVE, FAY))]
 
     before = accounts()
-    assert len(restore(site, "--dry-run", "--no-keep-revocations")["dropped_holds"]) == 1
+    assert len(restore(site, "--dry-run", UNDO)["dropped_holds"]) == 1
     report = restore(site)
     assert entries(report, kept=True) == expected
     assert report["dropped_holds"] == []
@@ -213,7 +214,7 @@ def test_a_name_that_changed_hands_opens_no_other_mail(site):
 
 def test_newer_mail_of_another_person_is_reported_without_the_revocations(site):
     pass_names_on(site)
-    code, report, _ = attempt(site, MAIL)
+    code, report, _ = attempt(site, UNDO, MAIL)
     assert (code, [problem["where"] for problem in report["newer_mail"]["problems"]]) == (65, [CY])
     assert site.inbox(CY) == [f"first {CY}"]
     assert site.inbox(ANN) == PASSED_ON[BOB]
@@ -248,7 +249,7 @@ def test_what_an_older_backup_lacked_is_no_revocation(site):
     newer = backup(site)
     site.run("token", "revoke", "goes")
     site.run("user", "suspend", ANN)
-    restore(site, "--generation", older)
+    restore(site, "--generation", older, UNDO)
     site.run("user", "suspend", BOB)
     expected = [f"suspension {ANN}: added", f"suspension {BOB}: added", "token goes: revoked"]
     assert entries(restore(site, "--generation", newer, "--dry-run")) == expected
@@ -274,6 +275,7 @@ def test_without_the_replaced_store_the_restore_says_that_it_cannot_know(site, r
     if replaced == "damaged":
         (site.server.data_dir / "posthouse.db").write_bytes(b"damaged" * 1000)
     elif replaced == "another site":
+        (site.server.directory / "posthouse.yaml.store-id").unlink()
         site.server.start().domain_add(DOMAIN)
         site.server.user_add(ANN, NEW_PASSWORD)
     code, report, errors = attempt(site, KEEP)
@@ -298,7 +300,7 @@ def test_no_server_starts_until_the_revocations_are_kept(site):
     assert (tokens(site), len(list(site.server.data_dir.glob("before-restore-*")))) == ([], 1)
 
 
-@pytest.mark.parametrize("words", [(KEEP, "--no-keep-revocations"), (KEEP, "--user", ANN), (MAIL, "--domain", DOMAIN)])
+@pytest.mark.parametrize("words", [(KEEP, UNDO), (KEEP, "--user", ANN), (MAIL, "--domain", DOMAIN)])
 def test_options_that_exclude_each_other(words, tmp_path):
     with contextlib.closing(Store()) as store:
         assert store.cli("restore", tmp_path, *words, check=False).returncode == 64
@@ -311,6 +313,8 @@ def test_a_killed_restore_gives_no_access_back(site, call, step):
     site.server.kill9()
     data_dir, saved = site.server.data_dir, site.backups / "saved"
     shutil.copytree(data_dir, saved, ignore=shutil.ignore_patterns("*.sock"))
+    record = site.server.directory / "posthouse.yaml.store-id"
+    recorded = record.read_bytes()
     words = ("restore", site.backups / "all", "--force", KEEP, MAIL)
     # LeakSanitizer fails at the exit of a traced process.
     strace = ["strace", "-E", "LSAN_OPTIONS=detect_leaks=0", "-f", "-o", "/dev/null"]
@@ -327,6 +331,7 @@ def test_a_killed_restore_gives_no_access_back(site, call, step):
         assert ({user: site.inbox(user) for user in users(site)}, tokens(site)) == (PASSED_ON, []), number
         shutil.rmtree(data_dir)
         shutil.copytree(saved, data_dir)
+        record.write_bytes(recorded)
     assert number > 3 * step
 
 
@@ -520,7 +525,7 @@ def test_newer_mail_does_not_inherit_the_share_of_a_restored_parent(site):
         for folder in b"Plans.Private", b"Plans2":
             client.command(b"CREATE " + folder)
             client.append(folder, b"Subject: in %s\r\n\r\ntext\r\n" % folder)
-    names = sorted(one["mailbox"] for one in restore(site, MAIL)["newer_mail"]["mailboxes"])
+    names = sorted(one["mailbox"] for one in restore(site, UNDO, MAIL)["newer_mail"]["mailboxes"])
     assert [(name[:10], site.inbox(BOB, name)) for name in names] == [("Plans2", ["in Plans2"]), ("Recovered-", ["in Plans.Private"])]
 
 

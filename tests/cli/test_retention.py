@@ -3,7 +3,6 @@
 
 import contextlib
 import re
-import subprocess
 
 import pytest
 from test_usage import on_terminal
@@ -11,7 +10,7 @@ from test_usage import on_terminal
 from support import retention
 from support.customers import ANN, BOB, imap
 from support.lists import Lists
-from support.posthouse import BINARY, ROOT
+from support.posthouse import ROOT
 from support.retention import backdate, import_old, rules
 from support.site import DOMAIN, Site
 
@@ -97,7 +96,9 @@ def test_the_question_follows_the_mailboxes_and_the_count(site):
     site.server.stop()
     assert answer(["expire", ANN, "--age", "30", "-m", "Sent"], b"1 message (", b"y\n") == 0
     assert left(site) == {"INBOX": 1}
-    subprocess.run([BINARY, "--config", site.server.config_path, "expire", ANN, "--age", "30"], stdin=subprocess.DEVNULL, check=True)
+    assert site.server.cli("expire", ANN, "--age", "30", confirms=False, check=False).returncode == 77
+    assert left(site) == {"INBOX": 1}
+    site.run("expire", ANN, "--age", "30", "--yes")
     assert left(site) == {}
 
 
@@ -113,7 +114,7 @@ def test_mistakes_store_no_rule(offline):
         result = offline.cli("retention", *words, check=False)
         assert result.returncode == code and cause in result.stderr.decode(), (words, result.stderr)
     assert b"applies to no mailbox" in offline.cli("retention", "set", "all", "never", "-m", "Legl", "--dry-run").stderr
-    assert b"the vault is off" in offline.cli("retention", "set", "all", "30", "--dry-run").stderr
+    assert b"the vault is off" in offline.cli("--set", "vault.days=0", "retention", "set", "all", "30", "--dry-run").stderr
     assert rules(offline) == []
 
 

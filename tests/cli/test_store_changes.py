@@ -199,6 +199,7 @@ def test_a_source_from_a_disk_snapshot_is_refused(source, target, later):
     source.stop()
     shutil.rmtree(source.data_dir)
     (source.directory / "snapshot").rename(source.data_dir)
+    (source.directory / "posthouse.yaml.store-id").unlink()  # with it, the server would refuse the snapshot
     source.start()
     deliver(source, *(f"later{number}" for number in range(later)))
     assert "the source went back to an earlier state" in refusal(source, target)

@@ -19,6 +19,7 @@ from support.small_disk import SmallDisk
 USER, PASSWORD = "alice@example.org", "correct-horse-battery"
 MESSAGES = 3500  # four batches of the move
 FREE_BYTES = 10 << 20  # docs/start/upgrade.md
+NO_VAULT = {"vault": {"days": 0}}  # the vault would keep an expunged message
 IN_LISTING = "SELECT count(*) FROM messageIdTable WHERE envelope IS NOT NULL OR bodystructure IS NOT NULL"
 
 
@@ -87,7 +88,7 @@ def old(original):
 
 
 def test_a_summary_comes_and_goes_with_its_message():
-    with contextlib.closing(Server({"vault": {"days": 0}})) as server:
+    with contextlib.closing(Server(NO_VAULT)) as server:
         fill(server, [message(number) for number in range(10)])
         with imap(server) as client:
             for command, summaries in (
@@ -101,7 +102,7 @@ def test_a_summary_comes_and_goes_with_its_message():
 
 
 def test_a_lost_summary_is_never_replaced_by_that_of_another_message():
-    with contextlib.closing(Server()) as server:
+    with contextlib.closing(Server(NO_VAULT)) as server:
         fill(server, [message(1, b"first")])
         server.stop()
         damage.change(server, "DELETE FROM messageSummary")
@@ -176,7 +177,7 @@ def test_a_move_on_a_full_disk_loses_nothing_and_continues(old, free_bytes):
 
 @pytest.mark.parametrize("is_encrypted", [False, True])
 def test_a_moved_summary_is_encrypted_and_erased(tmp_path, is_encrypted):
-    with contextlib.closing(Server(with_key(Key(tmp_path / "key") if is_encrypted else None))) as server:
+    with contextlib.closing(Server(with_key(Key(tmp_path / "key") if is_encrypted else None) | NO_VAULT)) as server:
         fill(server, [message(1, b"confidential"), message(2)])
         server.stop()
         write_as_0_3(server)

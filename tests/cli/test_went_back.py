@@ -115,6 +115,7 @@ def test_lost_commits_and_the_return_of_the_right_database(watcher, tmp_path):
     shutil.copy(database, tmp_path / "right.db")
     for name in "old.db", "old.db", "right.db":
         shutil.copy(tmp_path / name, database)
+        (store.directory / "posthouse.yaml.store-id").unlink()  # with it, the server would refuse an older database
         watcher.use(20)
         watcher.take_state()
         store.stop()
