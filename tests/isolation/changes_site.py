@@ -13,6 +13,7 @@ from changes_model import ALL, MAPPINGS, domain_of
 from support.delegation import Client, client
 from support.dns import NameServer
 from support.logins import OK
+from support.posthouse import BINARY
 from support.process import until
 from support.self_service import Page
 from support.site import SLOW, STRANGER, Site, letter
@@ -30,6 +31,8 @@ class ProbedSite(Site):
         milter = {"address": "unix:/nonexistent/milter", "protocols": ["lmtp"], "default_action": "quarantine"}
         settings = {"auth": auth, "milters": [milter],
                     "dns": {"resolvers": [resolver], "dnssec": "off"}, "limits": {"errors": 1000}}
+        if binary != BINARY:
+            settings["compatibility_level"] = 3  # an earlier release needs it for the quarantine and for its newest rules
         super().__init__(stack, settings | (store or {}), protocols=("smtp", "lmtp", "admin"), binary=binary)
         self.server.address = functools.cache(self.server.address)  # it reads the whole log
         self.model, self.report = model, report

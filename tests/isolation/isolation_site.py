@@ -64,6 +64,8 @@ class TwoCustomers(Site):
         resolver = stack.enter_context(NameServer({}, "127.0.0.1", 0)).endpoint
         settings = {"vault": {"days": 7}, "dns": {"resolvers": [resolver], "dnssec": "off"}, "quota": {"warnings": [50]},
                     "spam": {"header": "X-Spam-Flag: YES"}, "outbound": {"relay_networks": [f"{RELAY_CLIENT}/32"]}}
+        if binary != BINARY:
+            settings["compatibility_level"] = 1  # an earlier release needs it for the self-service page
         super().__init__(stack, settings, protocols=("smtp", "lmtp", "admin"), binary=binary)
         self.server.address = functools.cache(self.server.address)  # it reads the whole log
         self.relay.replies = {one: f"550 5.1.1 <{one}>: no such user" for one in (GONE, OLD_HOME)}
@@ -93,7 +95,7 @@ class TwoCustomers(Site):
         has_customers = "customer" in self.openapi["components"]["schemas"]["DomainSettings"]["properties"]  # not in 0.2.0
         for domains in (ACME, BANK):
             for domain in domains:
-                self.must(self.host, f"PUT /domains/{domain}")
+                self.server.domain_add(domain)
                 self.must(self.host, f"POST /domains/{domain}/dkim", {"selector": "first", "algorithm": "ed25519"})
                 if has_customers:
                     self.must(self.host, f"PUT /domains/{domain}/settings", {"customer": domains[0].split(".")[0]})

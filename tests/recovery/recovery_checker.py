@@ -14,6 +14,7 @@ from support.imap import Client, Ended, Refused
 from support.jmap import Jmap, ref
 from support.ledger import token_of
 from support.octets import without_trace
+from support.posthouse import BINARY
 
 STATUS = b"(MESSAGES UIDVALIDITY UIDNEXT HIGHESTMODSEQ)"
 Account = collections.namedtuple("Account", "address id person secrets shown")  # `secrets` are those that open it
@@ -98,7 +99,8 @@ class Checker:
         self.check_places(account.person, places)
         [usage] = self.machine.ask("quota show", name=account.address)
         sizes = [size for found in messages.values() for _, size in found]
-        require((usage["messages"], usage["bytes"]) == (len(sizes), sum(sizes)), 3, "wrong-quota", f"{usage}, but IMAP has {messages}")
+        used = usage["bytes" if self.machine.binary == BINARY else "octets"]  # the name in earlier releases
+        require((usage["messages"], used) == (len(sizes), sum(sizes)), 3, "wrong-quota", f"{usage}, but IMAP has {messages}")
         if protocols:
             self.check_pop3(account, messages["INBOX"])
             self.check_jmap(account, set(places))

@@ -287,7 +287,7 @@ class Operator:
         state.notices, state.is_blind = [], False
         addresses = {account.person: account.address for account in accounts}
         for person in [one for one in addresses if not one.address]:
-            work.run("user", "remove", addresses.pop(person))
+            work.run("user", "remove", addresses.pop(person), "--yes")
             model.set(("address", person.number), None)
         while wrong := [one for one, address in addresses.items() if address != one.address]:
             person = next((one for one in wrong if one.address not in addresses.values()), None)

@@ -140,7 +140,7 @@ class Workload:
         """Returns the old address."""
         if not (person := self.pick_other()):
             return None
-        self.run("user", "remove", person.address)
+        self.run("user", "remove", person.address, "--yes")
         old, person.address = person.address, None
         self.model.detach(person)
         self.model.set(("address", person.number), None)
