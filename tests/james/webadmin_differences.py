@@ -45,6 +45,10 @@ DIFFERENCES = {
     ),
     "deleting a domain that has users": {"DELETE /domains/$d (has a user)": {"HTTP": (204, 409)}},
     "new mailbox with `*` in its name": {"PUT /users/$v/mailboxes/a%2Ab": {"HTTP": (400, 204)}},
+    "subscription of a new mailbox": {
+        # The task finds INBOX and Lists subscribed already, and the deleted Work and Work.2026 still subscribed.
+        SUBSCRIBE_REPORT: {"additionalInformation.subscribedCount": (2, 0), "additionalInformation.unsubscribedCount": (0, 2)},
+    },
     "deleting all mailboxes of a user": {"GET /users/$u/mailboxes (all deleted)": {"length": (0, 1)}},
     "alias or group with the address of a user": {
         "PUT /address/aliases/$u/sources/$v": {"HTTP": (204, 409)},
