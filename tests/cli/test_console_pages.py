@@ -39,7 +39,7 @@ def site(request, tmp_path):
                     "self_service": {"serve_page": True},
                     "outbound": {"mode": "relay", "relay_host": sink.address, "relay_tls": "none"}}  # fmt: skip
         server = Store(settings=settings, listeners=LISTENERS)
-        server.config["milters"] = [{"address": f"unix:{server.directory}/none", "protocols": ["smtp"], "default_action": "quarantine"}]  # fmt: skip
+        server.config["milters"] = [{"address": f"unix:{server.directory}/none", "protocols": ["smtp"], "default_action": "quarantine"}]
         server.write_config()
         populate(stack.enter_context(server), tmp_path, *request.param)
         yield server

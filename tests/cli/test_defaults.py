@@ -59,7 +59,8 @@ def test_a_keyspace_that_is_shared_with_james_gets_what_james_needs(tmp_path, is
 @pytest.fixture
 def site():
     """Nothing is turned off."""
-    with NameServer({}, port=0) as names, contextlib.closing(Store(SETTINGS | {"dns": {"resolvers": [names.endpoint], "dnssec": "off"}})) as store:
+    with NameServer({}, port=0) as names, contextlib.closing(Store(SETTINGS)) as store:
+        store.config["dns"] = {"resolvers": [names.endpoint], "dnssec": "off"}
         store.turned_off = {}
         store.write_config()
         yield store.start().add_alice()

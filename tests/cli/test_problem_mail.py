@@ -3,7 +3,6 @@
 The name server has no records, so every domain has a problem from the second check on."""
 
 import contextlib
-import json
 from collections.abc import Iterator
 from typing import Any
 

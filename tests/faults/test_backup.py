@@ -18,7 +18,7 @@ from support.damage import flip
 from support.ledger import Ledger
 from support.posthouse import Server
 
-STORE = {"store": {"segment_bytes": 1 << 20, "compact_interval_seconds": 1}}
+STORE = {"store": {"segment_bytes": 1 << 20, "compact_interval_seconds": 1}, "vault": {"days": 0}}  # deletions must lead to compaction
 # Each more than a segment holds, however it is compressed.
 LARGE = [b"Subject: large\r\n\r\n" + base64.encodebytes(random.Random(number).randbytes(3 << 19)).replace(b"\n", b"\r\n")
          for number in range(3)]

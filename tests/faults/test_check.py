@@ -16,7 +16,8 @@ SECONDS = 6
 
 @pytest.mark.extended
 def test_check_under_load(make_server, make_account):
-    server = make_server(settings={"store": {"segment_bytes": 1 << 20, "compact_interval_seconds": 1}})
+    # Without a vault, deletions lead to compaction.
+    server = make_server(settings={"store": {"segment_bytes": 1 << 20, "compact_interval_seconds": 1}, "vault": {"days": 0}})
     accounts = [make_account(on=server) for _ in range(3)]
     ledger = Ledger(accounts, "check")
     stop = threading.Event()

@@ -21,7 +21,8 @@ ROUNDS_PER_LEDGER = 12  # each check reads all mail of a ledger's accounts, so o
 def test_nothing_acknowledged_is_lost_by_a_kill(make_server, make_account, tmp_path, is_encrypted, kills):
     key_file = {"encryption_key_file": str(Key(tmp_path / "store.key").path)} if is_encrypted else {}
     # Small segments, so that rolling and compaction are hit too.
-    server = make_server(settings={"store": {"segment_bytes": 1 << 20} | key_file})
+    # Without a vault, deletions lead to compaction.
+    server = make_server(settings={"store": {"segment_bytes": 1 << 20} | key_file, "vault": {"days": 0}})
     chance = random.Random(1)
     ledgers = []
     judged = 0

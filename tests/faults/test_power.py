@@ -83,7 +83,8 @@ class Run:
 
 @contextlib.contextmanager
 def loaded(**store):
-    server = WatchedServer(settings={"store": {"segment_bytes": 1 << 20} | store})
+    # Without a vault, deletions lead to compaction.
+    server = WatchedServer(settings={"store": {"segment_bytes": 1 << 20} | store, "vault": {"days": 0}})
     stop = threading.Event()
     try:
         server.start()

@@ -44,8 +44,8 @@ COVERS = {
     "outbound": "dns mailauth milter queue delivery outbound smtp admin/operations/queue app/cli/sendmail",
     "migration": "migrate app/cli/transfer",
     "compatibility": "db blob store account auth/credential queue migrate/store task/backup admin/core/table api/routes.def app/config "
-    "app/mirror app/storage base/metrics.def",
-    "faults": f"db {ON_SQLITE} {RECOVERY} queue",
+    "app/mirror app/storage base/metrics.def upgrade",
+    "faults": f"db {ON_SQLITE} {RECOVERY} queue upgrade",
     "recovery": f"{ON_SQLITE} {RECOVERY}",
     "drills": f"{RECOVERY} app/setup debian packaging",
     "isolation": "account auth delivery admin api",
