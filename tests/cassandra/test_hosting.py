@@ -15,7 +15,7 @@ QUICK = [hosting.check_the_long_user_list, hosting.check_the_total_quota, hostin
                          ids=["quick", "rest"])
 def test_domains_in_a_cluster(kept_keyspaces, checks):
     with kept_keyspaces.maker() as make, contextlib.ExitStack() as stack:
-        site = Site(stack, make(profile="deferred"), has_twin=True)
+        site = Site(stack, make(profile="deferred") | hosting.SETTINGS, has_twin=True)
         for check in checks:
             check(site)
 

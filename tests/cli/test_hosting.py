@@ -25,7 +25,7 @@ def stack():
 
 @pytest.mark.parametrize("check", hosting.CHECKS)
 def test_hosting(stack, check):
-    check(Site(stack))
+    check(Site(stack, hosting.SETTINGS))
 
 
 def test_send_as_others_ends_at_an_isolated_domain(stack):

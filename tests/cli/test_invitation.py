@@ -58,10 +58,10 @@ def test_a_link_ends_with_the_access_that_it_was_made_for(server, name):
 def test_a_link_expires_leaves_the_old_password_and_is_not_recorded(server):
     user = "forgetful@example.org"
     server.user_add(user, PASSWORD)
-    printed = server.cli("user", "invite", user).stdout.decode()
-    assert printed.startswith("https://mail.example.org/post/account/#/invitation/invite_")
     brief = invite(server, user, "--for", "1s")
     until(lambda: not works(server, brief))
+    printed = server.cli("user", "invite", user).stdout.decode()
+    assert printed.startswith("https://mail.example.org/post/account/#/invitation/invite_")
     assert works(server, invitation_of(printed))
     assert sign_in_status(server, user) == 200
     records = server.json("audit", "--user", user, "--type", "access")

@@ -11,6 +11,9 @@ from support.site import PASSWORD, STRANGER, is_closed, is_open, letter
 
 OUTSIDE = "friend@example.net"
 
+# Isolation must restrict From by itself, so the checks run without the check that would refuse the same mail.
+SETTINGS = {"smtp": {"check_from_header": False}}
+
 
 def customer(site, domain, *names):
     site.server.domain_add(domain)
