@@ -304,7 +304,7 @@ def test_a_restore_into_another_directory_keeps_the_record(site):
 def test_a_migration_replaces_the_recorded_store(site):
     site.config["data_dir"] = str(site.directory / "target")
     target = site.directory / "target.yaml"
-    target.write_text(json.dumps(site.config))
+    target.write_text(json.dumps(site.config | {"mailboxes": site.turned_off["mailboxes"]}))
     site.cli("store", "migrate", "--to", target)
     site.write_config()
     assert messages(site.start()) == 1

@@ -78,4 +78,4 @@ def test_the_page_follows_the_browser_until_the_user_chooses(tmp_path):
         result = subprocess.run(command, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stderr
         assert json.loads(result.stdout) == []
-        assert server.lines("policy", "list") == [f"{USER}\tlanguage\ten"]
+        assert server.lines("policy", "list") == [f"{USER}\tlanguage\ten", f"{USER}\tspam\tfile"]

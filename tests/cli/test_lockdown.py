@@ -50,7 +50,7 @@ def test_earlier_tokens_stay_invalid(stack):
     assert (logs_in(BOB, time + 1), logs_in(BOB, time)) == (True, False)
 
     site.server.stop()
-    site.run("restore", site.backups / "before", "--force")
+    site.run("restore", site.backups / "before", "--force", "--no-keep-revocations")
     site.server.user_remove(ANN)
     site.run("restore", site.backups / "after", "--user", BOB)
     assert valid_after(site, BOB) == time

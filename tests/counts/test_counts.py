@@ -20,7 +20,7 @@ DOCUMENT = pathlib.Path(__file__).resolve().parents[2] / "docs/internals/costs.m
 ROW = re.compile(r"^\| (?P<name>[^|]+) \| (?P<statements>[\d.]+) \| (?P<syncs>[\d.]+) \| (?P<calls>\d+) \|$", re.M)
 # As many come or do not as threads meet, memory grows or a second passes.
 TIMING = {"futex", "poll", "ppoll", "restart_syscall", "clock_nanosleep", "brk", "mmap", "munmap", "mprotect", "madvise",
-          "sched_yield", "exit"}  # fmt: skip
+          "sched_yield", "exit", "epoll_wait"}  # fmt: skip
 # Threads that tidy up behind everybody, once nobody writes, or once a second write down what has gathered: on a slow machine that is
 # in the midst of what is counted.
 CARE = {"checkpoint", "compaction", "history", "store-files"}

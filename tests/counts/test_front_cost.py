@@ -41,7 +41,6 @@ def test_a_short_session(traced, name, run):
     calls = traced.undisturbed(measure)
     sends, others = map(int, re.search(ROW % name, DOCUMENT.read_text(encoding="utf-8"), re.M).groups())
     assert round((calls.pop("sendto") + calls.pop("sendmsg")) / TIMES) == sends, calls
-    del calls["epoll_wait"]  # events can come together
     assert others - 2 <= counted(calls) / TIMES <= others + 1, calls
 
 

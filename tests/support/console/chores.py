@@ -308,7 +308,7 @@ def follow_mail(page):
     expect(part(page, "bob@example.net").locator("li strong")).to_have_text(["Queued", "Deferred"])
     expect(part(page, "bob@example.net")).to_contain_text(MARKUP)
     expect(part(page, "u00001@example.org").locator("li strong")).to_have_text(["Stored"])
-    visit(page, "history/alice%40example.org")
+    visit(page, f"{ALICE}/history")
     expect(page.get_by_role("row", name="Deleted INBOX").locator("[data-label=Sender]")).to_have_text(["sam@example.net"] * 2)
     page.get_by_role("combobox").select_option("deleted")
     press(page, "Filter")
