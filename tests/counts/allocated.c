@@ -42,8 +42,10 @@ static void add(size_t size, const void *caller)
 __attribute__((constructor)) static void map_file(void)
 {
     const char *path = getenv("ALLOCATED_FILE");
-    const int fd = path == NULL ? -1 : open(path, O_RDWR);
-    allocated = mmap(NULL, sizeof *allocated, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    const int fd =
+        path == NULL ? -1 : open(path, O_RDWR); /* the front process gets no path, and is not counted */
+    allocated = mmap(NULL, sizeof *allocated, PROT_READ | PROT_WRITE,
+                     MAP_SHARED | (path == NULL ? MAP_ANONYMOUS : 0), fd, 0);
     if (allocated == MAP_FAILED) {
         abort();
     }

@@ -21,8 +21,12 @@ static atomic_ullong *counts;
 __attribute__((constructor)) static void map_counts(void)
 {
     const char *path = getenv("STORE_WORK");
-    const int fd = path == NULL ? -1 : open(path, O_RDWR | O_CLOEXEC);
-    counts = mmap(NULL, COUNT * sizeof *counts, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    const int fd =
+        path == NULL
+            ? -1
+            : open(path, O_RDWR | O_CLOEXEC); /* the front process gets no path, and is not counted */
+    counts = mmap(NULL, COUNT * sizeof *counts, PROT_READ | PROT_WRITE,
+                  MAP_SHARED | (path == NULL ? MAP_ANONYMOUS : 0), fd, 0);
     if (counts == MAP_FAILED) {
         abort();
     }

@@ -45,7 +45,8 @@ class Traced:
     def __init__(self):
         # Segments are looked at once a minute, for a few statements: a slow machine would have that counted.
         # A second worker would take events or not, as the first is quick.
-        settings = {"workers": {"threads": 1}, "store": {"compact_interval_seconds": 86400}}
+        # The first deletion would also create the vault's mailbox, so a repeated count would differ.
+        settings = {"workers": {"threads": 1}, "store": {"compact_interval_seconds": 86400}, "vault": {"days": 0}}
         self.server = Server(settings=settings)
         self.trace = self.server.directory / "trace"
         wrapper = self.server.directory / "traced"
@@ -223,7 +224,7 @@ def test_dele(traced):
 
     dele, quit_ = traced.undisturbed(delete_and_quit)
     check("DELE", dele)
-    check("QUIT after 20 DELE", quit_)
+    check("QUIT after 20 DELE, without a vault", quit_)
 
 
 def test_delivery_to_a_user_with_a_quota(traced):
