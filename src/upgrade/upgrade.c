@@ -32,7 +32,8 @@ int ph_upgrade_origin_parse(const char *text, struct ph_upgrade_origin *out_orig
     *out_origin = (struct ph_upgrade_origin){(unsigned)level, ph_bytes_eq(values, PH_BYTES("unbound"))};
     return has_level && (out_origin->has_unbound_values || ph_bytes_eq(values, PH_BYTES("bound")))
                ? PH_OK
-               : ph_fail(err, PH_ECORRUPT, "the record of the unfinished upgrade is damaged: \"%.60s\"", text);
+               : ph_fail(err, PH_ECORRUPT, "the record of the unfinished upgrade is damaged: \"%.60s\"",
+                         text);
 }
 
 int ph_upgrade_rows(const struct ph_upgrade *upgrade, struct ph_error *err)
