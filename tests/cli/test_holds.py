@@ -167,13 +167,18 @@ def test_a_forced_restore_names_the_holds_that_it_drops(stack, tmp_path, ending,
     site.run("user", "rename", ANN, CY)
     dropped = [{"id": place(site, name, reason), "name": name, "reason": reason} for name, reason in [(DOMAIN, "audit"), (CY, "case 2")]]
     getattr(site.server, ending)()
-    before = tree(site.server.data_dir), tree(backup)
+
+    def files():
+        """Leaves out the index of the write-ahead log, which SQLite rebuilds when the store's format is read after a kill."""
+        return tree(site.server.data_dir) | {"posthouse.db-shm": None}, tree(backup)
+
+    before = files()
     dropping = ["restore", backup, "--force", "--no-keep-revocations"]
     result = site.server.cli(*dropping, "--dry-run")
     assert f"{dropped[1]['id']} on {CY}: case 2" in result.stdout.decode() and b"lacks 2 of the present legal holds" in result.stderr
     unconfigured = site.json(*dropping, "--dry-run", "--to", site.server.data_dir)["dropped_holds"]
     assert unconfigured == dropped
-    assert (tree(site.server.data_dir), tree(backup)) == before
+    assert files() == before
     assert site.json(*dropping)["dropped_holds"] == dropped
     assert [hold["id"] for hold in site.json("hold", "list")] == [kept]
     assert site.json(*dropping, "--dry-run")["dropped_holds"] == dropped  # the store before the last has them

@@ -337,6 +337,9 @@ def manage_rules(page):
         visit(page, place)
         change(page, label, "Save", fields)
         change(page, "Remove", "Remove", scope=page.get_by_role("row", name=key))
+        if place == "policy/posters":  # the group stays closed until this entry is removed too
+            expect(page.get_by_role("row", name=key)).to_contain_text("Removed")
+            change(page, "Remove", "Remove", scope=page.get_by_role("row", name=key))
         expect(page.get_by_role("row", name=key)).to_have_count(0)
     visit(page, "routing/test?from=sam@example.net&to=team@example.org")
     expect(page.get_by_role("row", name="u00002")).to_contain_text("Stored")
