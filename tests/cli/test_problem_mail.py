@@ -99,7 +99,7 @@ def test_a_customer_gets_only_the_problems_of_their_domains(make: Any) -> None:
 
 
 def test_an_address_that_takes_no_mail_is_reported_and_gets_its_digest_later(make: Any) -> None:
-    site = make({"problems": {"mail_to": ["postmaster"], "mail_customers": True}})
+    site = make(mail_to=["postmaster"], mail_customers=True)
     until(lambda: "postmaster" in mailed(site, "problems-not-mailed"))
     assert "problems are mailed to postmaster, which takes no mail" in site.server.cli("doctor", check=False).stdout.decode()
     site.add(BOSS)

@@ -67,7 +67,8 @@ def test_a_dump_builds_the_same_site(sending):
 
     emptied = {name: site[name] for name in ("site", "domains")} | {"rules": dict.fromkeys(site["rules"])}
     apply(second, json.dumps(emptied), "--prune")
-    assert not any(second.json("dump")["rules"].values())
+    left = {kind: rules for kind, rules in second.json("dump")["rules"].items() if rules}
+    assert left == {"poster": [{"group": "all@example.org", "who": "example.org", "removed": True}]}  # the group stays closed
 
 
 def test_one_domain_is_dumped_and_pruned_alone(sending):
