@@ -270,7 +270,7 @@ static void test_previews_that_may_differ_are_replaced_once(void **state)
 {
     struct fixture *f = *state;
     if (engine->is_shared) {
-        return; /* a keyspace that is shared with James has no catalogs */
+        return; /* a keyspace that is shared with James stores no previews */
     }
     const struct ph_uuid html = deliver(f, "text/html", "<p>New text</p>\r\n");
     const struct ph_uuid plain = deliver(f, "text/plain", "New text\r\n");
@@ -295,7 +295,7 @@ static void test_missing_content_does_not_stop_the_previews(void **state)
 {
     struct fixture *f = *state;
     if (!ph_db_traits(f->mail.store.db)->is_local) {
-        return; /* only SQLite can show when its mail was stored */
+        return; /* the test removes the segment files */
     }
     const struct ph_uuid lost = deliver(f, "text/html", "<p>Lost</p>\r\n");
     ph_test_remove_tree(ph_arena_printf(&f->mail.arena, "%s/segments", f->mail.store.directory));

@@ -252,7 +252,8 @@ class Server:
     def cli(self, *words, stdin=b"", check=True, timeout=60, confirms=True):
         """Runs `posthouse --config FILE WORDS`; the result has bytes in stdout and stderr. `confirms` adds --yes where it is needed."""
         if confirms and self.binary == BINARY and "--yes" not in words and ASKING.search(" ".join(map(str, words))):
-            words = (*words, "--yes")
+            at = words.index("--") if "--" in words else len(words)
+            words = (*words[:at], "--yes", *words[at:])
         result = subprocess.run(
             [*self.prefix, self.binary, "--config", self.config_path, *map(str, words)],
             input=stdin, capture_output=True, timeout=timeout)
