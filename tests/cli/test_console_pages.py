@@ -34,7 +34,7 @@ def site(request, tmp_path):
     with contextlib.ExitStack() as stack:
         names = stack.enter_context(NameServer(RECORDS, "127.0.0.1", 0))
         sink = stack.enter_context(contextlib.closing(Sink("-r", "RCPT", "-b", f"450 4.2.0 {MARKUP} {'W' * 200}")))
-        auth = {**SETTINGS["auth"], "failures": FAILURES, "plaintext_networks": ["127.0.0.0/8"]}
+        auth = {**SETTINGS["auth"], "failures": FAILURES, "failing_users_per_address": 0, "plaintext_networks": ["127.0.0.0/8"]}
         settings = {"auth": auth, "vault": {"days": 30}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"},
                     "self_service": {"serve_page": True},
                     "outbound": {"mode": "relay", "relay_host": sink.address, "relay_tls": "none"}}  # fmt: skip

@@ -43,11 +43,13 @@ while :; do sleep 3600 & wait $!; done
 
 
 class MailHost:
-    """A running Postfix as Debian installs it. All its processes end with the PID namespace."""
+    """A running Postfix as Debian installs it. All its processes end with the PID namespace.
+
+    It keeps the machine's /proc, because the server runs outside that namespace and needs /proc/self."""
 
     def __init__(self):
         self.holder = subprocess.Popen(
-            [*WITH_US, "unshare", "--net", "--mount", "--pid", "--mount-proc", "--fork", "--kill-child", "sh", "-c", SET_UP],
+            [*WITH_US, "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", SET_UP],
             env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
         assert self.holder.stdout.readline() == b"ready\n", "Postfix did not start"
         init = pathlib.Path(f"/proc/{self.holder.pid}/task/{self.holder.pid}/children").read_text().strip()
