@@ -18,7 +18,7 @@ struct ph_removed_key {
     const char *key;
     const char *new_key; /* NULL: the key is gone */
     bool is_in_list;
-    /* Of a key that is gone. */
+    /* Describes a key that is gone. */
     const char *behaviour; /* what always happens now */
     const char *value;     /* that selected this behaviour */
     unsigned since;        /* the first level at which that was the default, */
